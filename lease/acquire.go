@@ -229,7 +229,7 @@ func (m *Memory) preferred(r *request, fallback bool, now time.Time) (*index.Nod
 		if !p.node.Matches(r.Selector) || r.excludes(p) {
 			return nil, nil
 		}
-		if granted, refusal := s.offer(p, r, &m.leases, now); !granted {
+		if granted, refusal := s.offer(p, r, &m.leases, m.cooldowns.early, now); !granted {
 			return nil, refusal
 		}
 		return &p.node, nil

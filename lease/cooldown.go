@@ -16,6 +16,8 @@ const (
 	unreachableMark = "?"
 	// backoffMark is the last of Record.Bans for a backoff. Earlier releases take it for a lease that is forgotten.
 	backoffMark = "rest"
+	// inferredMark precedes it for a backoff that an early trial may end.
+	inferredMark = "inferred"
 )
 
 // backoffMemory is how long a series of backoffs lasts at least without a request.
@@ -46,6 +48,7 @@ type cooldown struct {
 	detected    bool          // not logged
 	retryAfter  time.Duration // length of the window, if the report has set it
 	backoff     bool          // the learned pace has set the length
+	inferred    bool          // the length is a Retry-After that may hold only for one URL
 	silent      bool          // the rate limit was reported as Unreachable, without a response; not logged
 	neverServed bool          // the ban is in place of a backoff, because the target had not served the address; not logged
 
@@ -97,6 +100,7 @@ func (c *cooldown) start(w window, now time.Time) bool {
 	}
 	c.begin(w.by.id, w.Outcome, w.RetryAfter, now)
 	c.backoff, c.silent = w.backoff, w.silent
+	c.inferred = w.backoff && w.Inferred
 	c.neverServed = w.neverServed
 	return true
 }
@@ -140,6 +144,7 @@ func (c *cooldown) begin(by string, outcome Outcome, retryAfter time.Duration, n
 	c.change = c.until
 	c.setTrial(nil)
 	c.opened, c.backoff = false, false
+	c.inferred = false
 	c.neverServed = false
 	if !slices.Contains(c.bans, by) {
 		c.bans = append(c.bans, by)
@@ -167,6 +172,11 @@ func (c *cooldown) isRateLimit() bool { return c.detected && c.outcome == RateLi
 // waitedOutBy reports whether a lease, which may be nil, was allowed a request after the end of a rate limit.
 func (c *cooldown) waitedOutBy(h *held) bool {
 	return h != nil && c.isRateLimit() && !timeline.Later(h.since, h.admitted).Before(c.until)
+}
+
+// isEndedBy reports whether the success of a lease refutes the cooldown.
+func (c *cooldown) isEndedBy(by *slot) bool {
+	return c.opened || c.neverServed || c.triedBy(by) || c.waitedOutBy(by.open)
 }
 
 // setTrial replaces the trial of a pair. h may be nil.

@@ -17,6 +17,7 @@ type cooldownTable struct {
 	private map[*exit]struct{}
 	order   timeline.Timeline[*cooldown] // all but those with a trial
 	active  int                          // the number of those that are cooling or half open
+	early   earlyTrials
 	index   *index.Index[*member]
 	touched *touched
 	log     *logBuffer
@@ -88,6 +89,9 @@ func (t *cooldownTable) latest(p *member, by *slot, target targetKey) (last *coo
 // start applies the report of a lease to a cooldown.
 func (t *cooldownTable) start(c *cooldown, w window, now time.Time) {
 	wasOpen := c.opened
+	if w.Inferred && now.Before(c.until) && t.early.left(c, now) > 0 { // Its request was under way with the one that has begun the window.
+		return
+	}
 	changed := c.start(w, now)
 	if !changed {
 		return
@@ -96,14 +100,16 @@ func (t *cooldownTable) start(c *cooldown, w window, now time.Time) {
 		t.active++
 	}
 	c.key, c.detected = w.by.granted.Key, w.Detected
+	t.early.shorten(c, now)
 	t.order.Put(c)
 	t.changed(c)
 }
 
 // succeed deletes the cooldowns that a success refutes: those of the target and those for all targets. A success counts only
 // from the trial, on an open pair or after waiting out a rate limit, because any other may be older than the ban. Any success
-// refutes that the address was never served, because refusals can overtake its first pages. p is nil if the proxy is gone.
-func (t *cooldownTable) succeed(p *member, by *slot, target targetKey) {
+// refutes that the address was never served, because refusals can overtake its first pages. p is nil if the proxy is gone. The result
+// is the target whose inferred backoffs the success refutes, or "".
+func (t *cooldownTable) succeed(p *member, by *slot, target targetKey, now time.Time) (refuted targetKey) {
 	exits := []*exit{t.named[by.exitName(p)], nil}
 	if p != nil {
 		exits[1] = p.exits[privateExit].exit
@@ -115,11 +121,16 @@ func (t *cooldownTable) succeed(p *member, by *slot, target targetKey) {
 	}
 	for _, e := range exits {
 		for _, c := range e.cooldownsFor(target) {
-			if c != nil && (c.opened || c.neverServed || c.triedBy(by) || c.waitedOutBy(by.open)) {
-				t.drop(c)
+			if c == nil || !c.isEndedBy(by) {
+				continue
 			}
+			if t.early.refutes(c, now) {
+				refuted = c.target
+			}
+			t.drop(c)
 		}
 	}
+	return refuted
 }
 
 // dropPrivate deletes the cooldowns that belong to a proxy alone.
@@ -131,6 +142,7 @@ func (t *cooldownTable) dropPrivate(p *member) {
 
 func (t *cooldownTable) drop(c *cooldown) {
 	t.order.Drop(c)
+	t.early.forget(c)
 	if !c.opened {
 		t.active--
 	}
@@ -293,7 +305,9 @@ func (t *cooldownTable) restore(e *exit, key string, r Record, trial *held, now 
 	c.retryAfter = r.RetryAfter
 	c.backoff = slices.Contains(r.Bans, backoffMark)
 	if c.backoff {
-		c.bans, c.detected = r.Bans[:len(r.Bans)-1], true
+		c.bans = slices.DeleteFunc(slices.Clone(r.Bans), func(id string) bool { return id == backoffMark || id == inferredMark })
+		c.detected = true
+		c.inferred = slices.Contains(r.Bans, inferredMark)
 	}
 	if r.Change.Equal(r.Until) {
 		c.until = onThisClock(r.Until, now, cmp.Or(r.RetryAfter, r.Window))
@@ -301,6 +315,9 @@ func (t *cooldownTable) restore(e *exit, key string, r Record, trial *held, now 
 	} else { // The window was over.
 		c.until = onThisClock(r.Until, now, 0)
 		c.change = onThisClock(r.Change, now, max(r.RetryAfter, r.Window))
+	}
+	if c.inferred && now.Before(c.until) {
+		t.early.shorten(c, now)
 	}
 	if c.opened {
 		t.active--

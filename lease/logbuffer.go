@@ -108,6 +108,9 @@ func (b *logBuffer) cooldown(c *cooldown) {
 	r := Record{Key: key, Incarnation: incarnation, Target: c.target.String(),
 		Since: c.since, Outcome: c.outcome, RetryAfter: c.retryAfter,
 		Until: c.until, Window: c.window, Steps: c.steps, Opened: c.opened, Change: c.change, Bans: slices.Clone(c.bans)}
+	if c.inferred {
+		r.Bans = append(r.Bans, inferredMark)
+	}
 	if c.backoff {
 		r.Bans = append(r.Bans, backoffMark)
 	}

@@ -333,14 +333,14 @@ func (p *member) failsFor(key string) bool {
 }
 
 // offerToSession is session.offer by the obstacles of the proxy alone.
-func (p *member) offerToSession(r *request, now time.Time) (granted bool, refusal *NoMatch) {
+func (p *member) offerToSession(r *request, early earlyTrials, now time.Time) (granted bool, refusal *NoMatch) {
 	if p.spentFor(r.key, now) > max(r.Stay, distantReset) {
 		return false, nil
 	}
 	o, free := p.node.State(r.Selector, r.key.String(), now)
 	if o == index.InCooldown || o == index.AtCapacity {
 		backoffEnd, ok := p.backoffEnd(r.key, now)
-		if !ok || r.Stay <= 0 || backoffEnd.After(now.Add(r.Stay)) || p.candidate.MaxLeases < 1 {
+		if !ok || r.Stay <= 0 || p.earliestEnd(r.key, early, now).After(now.Add(r.Stay)) || p.candidate.MaxLeases < 1 {
 			return false, nil
 		}
 		if o == index.InCooldown {
@@ -374,6 +374,14 @@ func (p *member) backoffEnd(target targetKey, now time.Time) (end time.Time, ok 
 		}
 	}
 	return end, true
+}
+
+// earliestEnd returns when the cooldowns for a target may be over, or the zero time.
+func (p *member) earliestEnd(target targetKey, early earlyTrials, now time.Time) (end time.Time) {
+	for c := range p.cooldownsFor(target) {
+		end = timeline.Later(end, early.mayEnd(c, now))
+	}
+	return end
 }
 
 // obstacleIgnoringTrial is Obstacle for a proxy in cooldown, given its backoffEnd. A session does not wait for the trial of another

@@ -92,7 +92,7 @@ func NewMemory(c Config) (*Memory, error) {
 	}
 	m.rules = newRuleSet(&m.config, c)
 	m.sessions = sessionTable{byID: map[string]*session{}, ttl: complete.MaxTTL, touched: &m.touched, log: &m.log}
-	m.cooldowns = cooldownTable{named: map[string]*exit{}, private: map[*exit]struct{}{}, index: m.index, touched: &m.touched, log: &m.log}
+	m.cooldowns = cooldownTable{named: map[string]*exit{}, private: map[*exit]struct{}{}, early: earlyTrials{}, index: m.index, touched: &m.touched, log: &m.log}
 	m.failures = failureTable{touched: &m.touched}
 	m.lags = lagTable{index: m.index, touched: &m.touched}
 	m.results = resultTable{index: m.index, touched: &m.touched}
@@ -104,6 +104,7 @@ func NewMemory(c Config) (*Memory, error) {
 	m.history.Repeat = m.repeatOf
 	m.history.LoadReach = m.loadReach
 	m.history.SaveReach = m.saveReach
+	m.history.EndCaution = m.endCaution
 	m.history.Sync = func(ctx context.Context) error { return m.sync(ctx, 0) }
 	m.alarm.ring = m.onAlarm
 	m.outage.alarm.ring = m.probeForWaiters

@@ -252,3 +252,10 @@ func (m *Memory) saveReach(target, part, text string) {
 	now := m.advance()
 	m.throttle.setReach(partKey(target, part), text, now)
 }
+
+func (m *Memory) endCaution(target, part string) {
+	m.mu.Lock()
+	defer m.unlock()
+	now := m.advance()
+	m.throttle.endCaution(partKey(target, part), now)
+}

@@ -148,10 +148,10 @@ func (m *Memory) reportOnTarget(p *member, t *slot, r report, now time.Time) {
 	}
 	switch stats := &m.rules.of(r.key).stats; r.Outcome {
 	case OK:
+		m.endCooldowns(p, t, r, now)
 		m.learnFromPage(p, t, r, now)
 		m.throttle.liftQuotas(r, now)
 		m.notePage(t, r.key, now)
-		m.cooldowns.succeed(p, t, r.key)
 		if p != nil {
 			m.throttle.usage.uncountIdle(t.open)
 			m.sessions.follow(t.open, now)
@@ -170,6 +170,27 @@ func (m *Memory) reportOnTarget(p *member, t *slot, r report, now time.Time) {
 		return
 	}
 	m.startCooldown(p, t, r, now)
+}
+
+// endCooldowns ends the cooldowns that a success refutes. p is nil if the proxy is gone.
+func (m *Memory) endCooldowns(p *member, by *slot, r report, now time.Time) {
+	refuted := m.cooldowns.succeed(p, by, r.key, now)
+	if refuted == "" {
+		return
+	}
+	if p != nil {
+		m.throttle.refute(p, refuted)
+	}
+	for c := range m.cooldowns.selected(CooldownFilter{Target: refuted.name()}, nil) {
+		if !c.inferred || c.target != refuted {
+			continue
+		}
+		for _, other := range c.exit.proxies {
+			m.throttle.refute(other, refuted)
+		}
+		m.cooldowns.drop(c)
+	}
+	m.throttle.adjust(now)
 }
 
 // learnFromPage passes a success to the pace of its target. p is nil if the proxy is gone.
@@ -202,6 +223,9 @@ func (m *Memory) presumeFallbackPage(h *held, now time.Time) {
 // p is nil if the proxy is gone.
 func (m *Memory) startCooldown(p *member, by *slot, r report, now time.Time) {
 	rule, last := m.rules.of(r.key), m.cooldowns.latest(p, by, r.key)
+	if left := m.cooldowns.early.left(last, now); left > 0 && r.RetryAfter == 0 && r.Detected { // The early trial has failed.
+		r.RetryAfter, r.Inferred = left, true
+	}
 	w := window{report: r, by: by, rule: rule, silent: r.kind == noResponse, backoff: m.throttle.learnsFrom(p, by, r, last)}
 	if !w.backoff {
 		w.RetryAfter = rule.retryAfter(r.RetryAfter)

@@ -56,7 +56,7 @@ func (r *request) followed(earlier *slot, members memberTable, fallback bool, no
 	if !p.isAt(fallback) || !p.node.Matches(r.Selector) || r.excludes(p) {
 		return nil, nil
 	}
-	if granted, refusal := p.offerToSession(r, now); !granted {
+	if granted, refusal := p.offerToSession(r, nil, now); !granted {
 		return nil, refusal
 	}
 	return &p.node, nil

@@ -30,8 +30,8 @@ type session struct {
 
 // offer decides what a request gets of the proxy of its session: the proxy, or a refusal that makes it wait for the proxy. With
 // neither, the session moves.
-func (s *session) offer(p *member, r *request, leases *leaseTable, now time.Time) (granted bool, refusal *NoMatch) {
-	granted, refusal = p.offerToSession(r, now)
+func (s *session) offer(p *member, r *request, leases *leaseTable, early earlyTrials, now time.Time) (granted bool, refusal *NoMatch) {
+	granted, refusal = p.offerToSession(r, early, now)
 	if granted {
 		refusal = s.awaitExit(p, r, leases, now)
 	}

@@ -316,8 +316,14 @@ func (t *throttle) unblock(p *member, target targetKey) bool {
 	return t.paces.Unblock(p.candidate.at(target))
 }
 
+// refute forgets the block of a proxy and what it would have taught, because its Retry-After has turned out wrong.
+func (t *throttle) refute(p *member, target targetKey) { t.paces.Refute(p.candidate.at(target)) }
+
 // hasten implements [Memory.Hasten].
 func (t *throttle) hasten(target targetKey, gap time.Duration) { t.paces.Hasten(target.String(), gap) }
+
+// endCaution lets the addresses of a part speed up, because it has shown that it does not ban for refusals.
+func (t *throttle) endCaution(part targetKey, now time.Time) { t.paces.Tolerate(part.String(), now) }
 
 // reach returns the text by which the history knows the requests that the pace of a part is for.
 func (t *throttle) reach(part targetKey) string { return t.paces.Reach(part.String()) }

@@ -14,8 +14,8 @@ type Observation struct {
 	// Credentials reports whether the request had a cookie or a key, and Session whether it had a session.
 	Credentials bool `json:"credentials,omitempty"`
 	Session     bool `json:"session,omitempty"`
-	// Moved reports whether the site has last seen a cookie or the Authorization of the request at another address. If the
-	// site then redirects to a login, the result is "forbidden".
+	// Moved reports whether the site has last seen a cookie, the Authorization or the signed link of the request at
+	// another address. If the site then redirects to a login, the result is "forbidden".
 	Moved bool `json:"moved,omitempty"`
 	// Suspect is set if the answer may be a block page that no sign marks.
 	Suspect Suspect `json:"suspect,omitzero"`

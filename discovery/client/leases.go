@@ -172,7 +172,7 @@ func (c *Client) Report(ctx context.Context, id string, r lease.Report) error {
 	if id == "" {
 		return lease.ErrUnknown
 	}
-	return c.notifyOrDefer(ctx, protocol.Notice{Lease: id, Report: (*protocol.Report)(&r)})
+	return c.notifyOrDefer(ctx, protocol.Notice{Lease: id, Report: protocol.EncodeReport(r)})
 }
 
 func sentReport(r lease.Report) wire.ReportRequest {

@@ -70,7 +70,7 @@ func (f *Facts) movesAreRedirected() bool {
 	return m.Redirected > outnumber*m.Accepted && (repeated || continuing)
 }
 
-// boundLogin finds a site that ties its cookies or keys to one address.
+// boundLogin finds a site that ties its cookies, keys or links to one address.
 func (f *Facts) boundLogin() finding {
 	m := f.Moves
 	var reaction string
@@ -84,15 +84,15 @@ func (f *Facts) boundLogin() finding {
 	default:
 		return finding{}
 	}
-	remedy := "Use one sticky session per login: set the proxy user name to session=NAME, pass that to --gateway-user when you run a command, or set Session in leasehttp."
+	remedy := "Use one sticky session per login or download: set the proxy user name to session=NAME, pass that to --gateway-user when you run a command, or set Session in leasehttp."
 	if m.Session {
 		remedy = "Give each login its own sticky session, and log in again when the session moves to another proxy."
 	}
 	if len(f.Banned) > 0 {
 		remedy += hintClear
 	}
-	return found(traffic.Failing, "login_bound_to_address", f.site()+" seems to tie a login to one address",
-		fmt.Sprintf("The site returned %s of %s that reused a cookie or token from a different address.",
+	return found(traffic.Failing, "login_bound_to_address", f.site()+" seems to tie a login or a signed link to one address",
+		fmt.Sprintf("The site returned %s of %s that reused a cookie, token or signed link from a different address.",
 			reaction, count(m.Denied+m.Redirected+m.Accepted, "request", "requests")), remedy)
 }
 

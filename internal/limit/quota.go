@@ -7,6 +7,8 @@ const (
 	spread = 0.9
 	// MaxSpread is about the longest that a request waits for a quota that is not spent.
 	MaxSpread = 12 * time.Second
+	// LongRetryAfter is the longest Retry-After that is extended beyond its URL without a test.
+	LongRetryAfter = time.Minute
 	// Beyond longWindow, a job that finds a quota partly spent gets half of the rest without spreading.
 	longWindow = 15 * time.Minute
 )

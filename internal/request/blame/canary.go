@@ -39,6 +39,7 @@ const (
 type canary struct {
 	sent    time.Time
 	refused bool      // the last one, in the same way as its series
+	failed  bool      // the last one since the last page, in any way that a site which works does not
 	served  time.Time // when the first one since the last page was served, or zero
 
 	reliable   digest    // the host whose denial of a canary request is known to mean a block
@@ -53,6 +54,9 @@ func (c *canary) contradicts(now time.Time) bool {
 	return !c.served.IsZero() && now.Sub(c.served) > misleadingAfter
 }
 
+// showsOutage reports whether the site has failed a canary request, or is known to serve those during its outages.
+func (c *canary) showsOutage(now time.Time) bool { return c.failed || now.Before(c.misleading) }
+
 // notePage learns from a page what canary requests are worth at its host. cleared are the earlier refusals of its URL, and home reports
 // whether it is the home page. The result reports whether the page ends a long time without any, in which a canary request was sent.
 func (c *canary) notePage(host digest, home bool, cleared []*refusal, now time.Time) (endsGap bool) {
@@ -66,6 +70,7 @@ func (c *canary) notePage(host digest, home bool, cleared []*refusal, now time.T
 	}
 	endsGap = checked && now.Sub(c.lastPage) > minPause
 	c.lastPage = now
+	c.failed = false
 	c.served = time.Time{}
 	return endsGap
 }
@@ -86,6 +91,7 @@ func (c *canary) pause(answer classify.Kind, credentials bool, now time.Time) ti
 // noteAnswer returns what the answer to a canary request says about a refusal: Served, the kind of the refusal, or None.
 func (c *canary) noteAnswer(host digest, refusal, answer classify.Kind, now time.Time) classify.Kind {
 	c.refused = answer == refusal
+	c.failed = c.refused || (answer.Ambiguous() && answer != classify.Forbidden)
 	switch {
 	case c.refused:
 		return answer

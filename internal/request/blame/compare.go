@@ -2,7 +2,6 @@ package blame
 
 import (
 	"slices"
-	"time"
 
 	"github.com/proxyfleet/fleet/internal/limit"
 	"github.com/proxyfleet/fleet/internal/request/classify"
@@ -48,18 +47,14 @@ func (s *site) compare(r *refusal, c *caller) []Refusal {
 }
 
 // cluster returns the latest refusals of the site, if those that meet a condition are too many for chance. A rate limit refuses many requests
-// close together, and random errors do not. TestClusters fails without it.
+// close together, and random errors do not. The refusals of one URL count once it is served too, as when a crawler polls it. TestClusters
+// fails without it.
 func (s *site) cluster(counts func(*refusal) bool) []*refusal {
 	first := s.numbers(func(r *refusal) bool { return counts(r) && r.isChance() }).Cluster(s.settled, s.sensitivity())
 	if first == 0 {
 		return nil
 	}
-	// The attempts at one URL may fail together, so they count only at a site with a known limit.
-	cluster := s.since(first-1, ofSite)
-	if s.sensitivity() == limit.Slight && !slices.ContainsFunc(cluster, func(r *refusal) bool { return r.url != cluster[0].url }) {
-		return nil
-	}
-	return cluster
+	return s.since(first-1, ofSite)
 }
 
 // isCleared reports whether the URL is not the cause of a refusal. At a site with a known limit and without bad URLs that needs no retry,
@@ -236,7 +231,7 @@ func (s *site) refusesWith(e classify.Kind) bool {
 // requests that were under way, and may refuse an address again after its backoff. TestClusters fails without it.
 func (s *site) belongsToLimit(r *refusal, scout, excused bool) bool {
 	switch {
-	case scout && s.showsLimit(r.Kind), s.countsDown(r), !excused && s.nearsBan(r):
+	case scout && s.showsLimit(r.Kind), s.countsDown(r):
 		return true
 	case r.number[ofSite] <= s.confirmed && !r.deniesNewAddress(): // it was under way when its cluster was confirmed
 		return true
@@ -275,37 +270,6 @@ func (s *site) countsDown(r *refusal) bool {
 // asksMore reports whether the Retry-After of a refusal is far beyond those of the site's limit. Some sites answer single URLs with a long one.
 // TestRetryAfter fails without it.
 func (s *site) asksMore(r *refusal) bool { return r.RetryAfter > max(2*s.asked, firstHold) }
-
-// By default, fail2ban bans an address for so many refusals within so long.
-const banStrikes, banMemory = 5, 10 * time.Minute
-
-// attemptsPerStrike is the most attempts for each refusal at which the strikes of an address count as dense.
-const attemptsPerStrike = 16
-
-// nearsBan reports whether a refusal at a learned pace brings its address close to a ban. A site with fail2ban counts it even if it is chance,
-// so the pace must count it too. The crawl TestCrowdAtSiteThatBans fails without it.
-func (s *site) nearsBan(r *refusal) bool {
-	if s.confirmed == 0 || s.interval == 0 || r.NeverServed || !s.limitsWith(r.Kind) {
-		return false
-	}
-	strikes := 0
-	ofURL := s.badURLs || r.repeated
-	for _, earlier := range r.address.refusals {
-		if earlier.Kind == r.Kind && r.at.Sub(earlier.at) < banMemory {
-			strikes++
-			ofURL = ofURL && !earlier.cleared
-		}
-	}
-	return !ofURL && strikes > 1 && strikes < banStrikes && s.mayBeAtLimit(r, strikes)
-}
-
-// mayBeAtLimit reports whether the refusals of an address, its strikes, deserve caution. If random errors have caused the first slowdown of a
-// quick crawl, they go on at any pace, and each report would slow it further.
-func (s *site) mayBeAtLimit(r *refusal, strikes int) bool {
-	attempts := r.number[ofAddress]
-	dense := attempts <= strikes*attemptsPerStrike || len(r.address.since(attempts-banStrikes, ofAddress)) > 1
-	return dense || s.slowdownHelped || s.interval >= time.Second
-}
 
 // limitsWith reports whether at least half of the reported refusals are of a kind, so that it is that of the limit. A site may limit with 429
 // and deny its private URLs with 403.

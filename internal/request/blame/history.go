@@ -24,6 +24,8 @@ type Config struct {
 	// called with the history locked. They may be nil.
 	LoadReach func(target, part string) string
 	SaveReach func(target, part, text string)
+	// EndCaution is called likewise once a part has shown that it does not ban, if refusals were reported for fear of that. It may be nil.
+	EndCaution func(target, part string)
 	// Logger receives panics. It may be nil.
 	Logger *slog.Logger
 }

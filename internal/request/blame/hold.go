@@ -9,6 +9,10 @@ import (
 const (
 	// One request passes a hold after each quarter of its age, within these bounds.
 	firstHold, maxHold, holdShare = time.Second, 30 * time.Second, 4
+	// testShare takes the place of holdShare in a test, which must get through a run of URLs.
+	testShare = 8
+	// maxRetries is how often the client may ask again without waiting, for a URL whose refusal it has got in a test.
+	maxRetries = 5
 	// confirmedSeries is how many confirmed refusals in a row begin a hold.
 	confirmedSeries = 4
 )
@@ -30,22 +34,33 @@ type hold struct {
 	crowding bool // waiting requests have taken the workers of other sites
 
 	undecided time.Time // until when a canary request or a pause is finding the cause
+	// tested is from when new URLs test the hold, or zero if a canary request has confirmed it. Its refusals may be those of a run of bad URLs,
+	// which keep all workers. So the request that passes gets the site's answer, and its worker brings another URL.
+	tested time.Time
+}
+
+// isTested reports whether a hold, which may be nil, needs new URLs.
+func (h *hold) isTested(now time.Time) bool {
+	return h != nil && !h.tested.IsZero() && !now.Before(h.tested)
 }
 
 // covers reports whether a hold, which may be nil, keeps back the requests for a host.
 func (h *hold) covers(host digest) bool { return h != nil && (h.host == 0 || h.host == host) }
 
 // turn returns how long a request must wait. A result of 0 lets it pass. While the cause is unknown, one that has been refused goes first,
-// because a limit serves its URL after a pause, and a bad URL stays refused. TestHolds fails without it.
+// because a limit serves its URL after a pause, and a bad URL stays refused. In a test it goes last. TestHolds fails without it.
 func (h *hold) turn(refused bool, now time.Time) time.Duration {
-	wait := max(h.next.Sub(now), h.asked.Sub(now))
-	if h.cause == causeUnknown && !refused {
+	wait, interval := max(h.next.Sub(now), h.asked.Sub(now)), now.Sub(h.began)/holdShare
+	if h.isTested(now) {
+		interval = now.Sub(h.tested) / testShare
+	}
+	if (h.cause == causeUnknown && !refused) || (h.isTested(now) && refused) {
 		wait += firstHold / holdShare
 	}
 	if wait > 0 {
 		return wait
 	}
-	h.next = now.Add(min(max(now.Sub(h.began)/holdShare, firstHold), maxHold))
+	h.next = now.Add(min(max(interval, firstHold), maxHold))
 	return 0
 }
 
@@ -74,6 +89,20 @@ func (h *subject) dropAbandoned(host digest, now time.Time) {
 
 // suspected returns the refusals of a hold.
 func (h *subject) suspected() []*refusal { return h.since(h.hold.first-1, ofSite) }
+
+// returned returns the refusal of a URL that the client has got in the test of a hold, or nil. The client's retries should not keep its worker
+// either, and show nothing new. h may be nil.
+func (h *subject) returned(url digest) *refusal {
+	if h == nil {
+		return nil
+	}
+	for _, r := range h.suspected() {
+		if r.url == url && r.retries > 0 {
+			return r
+		}
+	}
+	return nil
+}
 
 // cause is what a series of refusals is due to.
 type cause int

@@ -3,6 +3,7 @@ package blame
 import (
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -116,6 +117,68 @@ func TestRetryAfter(t *testing.T) {
 	})
 }
 
+// Without a canary request that fails, a series may be a run of bad URLs that keeps all workers.
+func TestNewURLsTestAnInferredHold(t *testing.T) {
+	for name, test := range map[string]struct {
+		past   script
+		begins time.Duration
+	}{
+		"at first":                  {warm, minPause},
+		"after waiting has helped":  {warm + "/1 a429\n+20s /1 b200\n" + warm, HopelessAfter},
+		"after bad URLs":            {warm + "/1 a429\n20x *200\n/1 b429\n" + warm, 0},
+		"never after a real outage": {warm + "known=429\n", time.Hour},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inCrawl(t, func(t *testing.T, c *crawl) {
+				c.run(script(strings.TrimSpace(string(test.past))))
+				began, final := time.Now(), false
+				for !final && time.Since(began) < time.Hour {
+					v := c.visit("")
+					awaitTurn(v)
+					a := c.begin(v, "*429")
+					verdict := v.Weigh(a)
+					if verdict.Check != "" {
+						verdict = v.Checked(a, classify.Limited)
+					}
+					final = verdict.Final
+				}
+				if took := time.Since(began); took < test.begins || took > test.begins*4/3+3*time.Second {
+					t.Errorf("the first answer is passed on after %v, want about %v", took, test.begins)
+				}
+			})
+		})
+	}
+}
+
+func TestRetriesOfAReturnedURLDoNotWaitForLong(t *testing.T) {
+	runScripts(t, map[string]script{"five do not wait": warm + `3x *429 = ...
+		+20s /new *429 = held
+		5x /new *429
+		/new *429 = wait/1.4s held`})
+}
+
+func TestOnlyALongRetryAfterOfAURLIsInferred(t *testing.T) {
+	for _, test := range []struct {
+		caller Caller
+		answer string
+		want   bool
+	}{
+		{Caller{}, "a429/10m", true},
+		{Caller{Credentials: true}, "a429/10m", true},
+		{Caller{Credentials: true, Keys: "key"}, "a503/10m", true},
+		{Caller{Credentials: true, Keys: "key"}, "a429/10m", false},
+		{Caller{}, "a429/1m", false},
+	} {
+		inCrawl(t, func(t *testing.T, c *crawl) {
+			v := c.h.Visit(Place{Target: "shop"}, test.caller)
+			v.Weigh(c.begin(v, test.answer))
+			if got := v.site.refusals[0].Inferred; got != test.want {
+				t.Errorf("%s for %+v: Inferred is %v", test.answer, test.caller, got)
+			}
+		})
+	}
+}
+
 func TestBars(t *testing.T) {
 	inCrawl(t, func(t *testing.T, c *crawl) {
 		c.run("max=1m /1 a429/5s b429 c503/5s d429/1h a429/9s")
@@ -160,7 +223,7 @@ func TestHoldIsForgottenWithItsSite(t *testing.T) {
 func TestCrowding(t *testing.T) {
 	inCrawl(t, func(t *testing.T, c *crawl) {
 		other := c.h.Visit(Place{Target: "news"}, Caller{})
-		c.run(warm + "3x *503 = ...")
+		c.run(warm + "known=503\n3x *503 = ...")
 		other.Weigh(c.begin(other, "a200"))
 		c.passes(3 * time.Second)
 		if c.visit("").Hold().Crowding {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/limit"
 	"github.com/proxyfleet/fleet/internal/request/classify"
 )
 
@@ -97,7 +98,7 @@ func (v *Visit) notePassed(h *subject, l level, a Answer, now time.Time) Verdict
 		series := h.suspected()
 		h.hold = nil
 		return Verdict{Confirmed: v.site.confirmAll(series)}
-	case !v.mayCheck(a):
+	case !v.mayCheck(a), !h.hold.tested.IsZero(): // a further canary request would say no more than the first
 		return v.applyCause(h, l, a, classify.None, now)
 	case now.Before(c.misleading):
 		return v.applyCause(h, l, a, a.Kind, now)
@@ -112,12 +113,13 @@ func (v *Visit) notePassed(h *subject, l level, a Answer, now time.Time) Verdict
 	return Verdict{Held: true}
 }
 
-// mayCheck reports whether a canary request can explain a refusal. It has no credentials, so it says nothing about a site that limits each
-// login. TestRetryAfterHoldsForKey in package route fails without it.
+// mayCheck reports whether a canary request is worth sending for a refusal. It is not if a key must wait whatever the answer is.
 func (v *Visit) mayCheck(a Answer) bool {
-	ofLogin := v.Credentials && a.Kind == classify.Limited && !a.Overloaded()
-	return !a.NoCanary && !a.Fallback && !ofLogin
+	return !a.NoCanary && !a.Fallback && !v.endangersKey(a)
 }
+
+// endangersKey reports whether an answer is a 429 that asks a key to wait. Sites revoke keys that do not.
+func (v *Visit) endangersKey(a Answer) bool { return v.Keys != "" && a.isTooMany() && a.RetryAfter > 0 }
 
 // canaryFor chooses the canary request for a refusal. Many servers deny directories, so only the root can explain a denial.
 // TestCachedRootHidesNoOutageOfASection in package route fails without it.
@@ -154,7 +156,8 @@ func (v *Visit) Checked(a Answer, canary classify.Kind) (verdict Verdict) {
 func (v *Visit) applyCause(h *subject, l level, a Answer, canary classify.Kind, now time.Time) Verdict {
 	s, series := v.site, h.suspected()
 	c := check{Kind: a.Kind, Addresses: countAddresses(series), OthersServed: l == ofCaller && s.served > h.hold.since, Canary: canary}
-	if canary == classify.Forbidden && s.canary.reliable != v.host {
+	mayBeOfLogin := canary.Succeeded() && v.Credentials && a.isTooMany() // which the canary request has not had
+	if mayBeOfLogin || (canary == classify.Forbidden && s.canary.reliable != v.host) {
 		c.Canary = classify.None
 	}
 	if c.Canary == classify.None && h.hold.cause == causeSite {
@@ -168,7 +171,24 @@ func (v *Visit) applyCause(h *subject, l level, a Answer, canary classify.Kind, 
 		return Verdict{Confirmed: s.confirm(series)}
 	default:
 		h.hold.cause = cause
+		s.planTest(h.hold, now)
 		return Verdict{Held: true, Confirmed: v.continueHold(h.hold, series, a, now)}
+	}
+}
+
+// planTest sets when new URLs begin to test a hold whose cause is only inferred. Each test costs a page if the site does limit, so the time
+// depends on what it has shown before. The crawl TestStalls/throttled-section fails without it.
+func (s *site) planTest(h *hold, now time.Time) {
+	switch {
+	case s.canary.showsOutage(now):
+		h.tested = time.Time{}
+	case !h.tested.IsZero():
+	case s.waitHelped:
+		h.tested = h.started.Add(HopelessAfter)
+	case s.badURLs:
+		h.tested = h.started
+	default:
+		h.tested = h.started.Add(minPause)
 	}
 }
 
@@ -194,16 +214,31 @@ func (v *Visit) blameURLs(h *subject, c check, a Answer, now time.Time) Verdict 
 
 // continueHold applies a series that goes on, and returns its reports. An API that limits a key refuses it at every address, so the caller obeys
 // the Retry-After of a 429 if a key may have earned it, and otherwise the address does. That of a 503 is only the site's guess, unless the pace
-// is fixed. TestRetryAfter fails without it.
+// is fixed. A long one is tested like the hold itself. TestRetryAfter fails without it.
 func (v *Visit) continueHold(h *hold, series []*refusal, a Answer, now time.Time) []Refusal {
 	ofKey := h.cause == causeCaller || v.Credentials && countAddresses(series) > 1
 	if a.RetryAfter > 0 && (ofKey || a.Overloaded()) && v.mustObeyRetryAfter(a, series) {
-		h.asked = askedUntil(series, a, now)
+		v.obey(h, askedUntil(series, a, now), a, now)
 	}
-	if h.cause == causeCaller || ofKey && (a.Pacing.Fixed || v.Keys != "" && !a.Overloaded()) { // a spent key must not take a proxy from other callers
+	if h.cause == causeCaller || h.isTested(now) || ofKey && (a.Pacing.Fixed || v.Keys != "" && !a.Overloaded()) { // a spent key must not take a proxy from other callers
 		return nil
 	}
 	return v.site.confirmOutage(series, ofKey)
+}
+
+// obey makes a hold last until the end of a Retry-After, unless it is only inferred that this holds for other URLs.
+func (v *Visit) obey(h *hold, until time.Time, a Answer, now time.Time) {
+	switch {
+	case until.Sub(now) <= limit.LongRetryAfter || v.isBinding(a):
+		h.asked = until
+	case h.tested.After(now): // the refused URLs have nothing to wait for
+		h.tested = now
+	}
+}
+
+// isBinding reports whether even a long Retry-After holds for other URLs without a test.
+func (v *Visit) isBinding(a Answer) bool {
+	return a.Pacing.Fixed || a.Spent.Limit > 0 || v.endangersKey(a)
 }
 
 // mustObeyRetryAfter reports whether the Retry-After of an answer holds for the whole caller, and is neither that of its URL nor a guess. Bad

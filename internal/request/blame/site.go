@@ -20,11 +20,12 @@ type site struct {
 	id   digest
 	used time.Time
 
-	pages    []page        // the latest
-	reopened int           // the value of attempts when a page has last ended its hold
-	asked    time.Duration // the longest Retry-After of late that was not that of a URL
-	cleared  int           // the refusals whose URL it has served later
-	badURLs  bool          // it has refused a URL at several addresses while it served others
+	pages      []page        // the latest
+	reopened   int           // the value of attempts when a page has last ended its hold
+	asked      time.Duration // the longest Retry-After of late that was not that of a URL
+	cleared    int           // the refusals whose URL it has served later
+	waitHelped bool          // it has served a URL long after refusing it
+	badURLs    bool          // it has refused a URL at several addresses while it served others
 
 	// The last cluster of the whole site that was confirmed.
 	confirmedAt    time.Time
@@ -38,6 +39,7 @@ type site struct {
 	initialInterval time.Duration // that before any confirmation, which is a rule's or was learned elsewhere
 
 	canary           canary
+	caution          caution
 	usual            usual
 	debts            debts
 	blockPageProxies blockPageProxies

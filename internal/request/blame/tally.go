@@ -31,6 +31,8 @@ type Refusal struct {
 	Kind         classify.Kind
 	// RetryAfter is the time that the site has asked to wait, or 0.
 	RetryAfter time.Duration
+	// Inferred reports whether RetryAfter is only presumed to hold for other URLs.
+	Inferred bool
 	// NeverServed reports whether the site has never served the proxy.
 	NeverServed bool
 	// Overloaded reports whether it has status 503, which a proxy may have sent too.
@@ -61,7 +63,8 @@ type refusal struct {
 	reported bool
 	unproven bool // it is reported as part of a cluster, and slowing down has not helped yet
 
-	despiteCanary bool // it has come in a long series during which a canary request was served
+	retries       uint8 // that its client may still make without waiting for the hold which it has tested
+	despiteCanary bool  // it has come in a long series during which a canary request was served
 }
 
 // confirm marks the refusal as reported, and returns the report. The next refusal of its address needs no comparison.

@@ -118,6 +118,9 @@ func (v *Visit) Hold() Wait {
 	}
 	lastElsewhere := fetch(&v.h.clients, v.client, now).servedBesides(v.site.id)
 	h.hold.noteCrowding(h.suspected(), now.Sub(lastElsewhere))
+	if h.returned(v.url) != nil && !now.Before(h.hold.asked) {
+		return Wait{}
+	}
 	refused := slices.ContainsFunc(h.suspected(), func(r *refusal) bool { return r.url == v.url })
 	wait := h.hold.turn(refused, now)
 	return Wait{For: wait, Asked: max(h.hold.asked.Sub(now), 0), Crowding: h.hold.crowding}
@@ -182,7 +185,7 @@ func (v *Visit) Bars() []Bar {
 // bar obeys the Retry-After of a rate limit immediately for its URL at its address, whatever the cause turns out to be. A site may punish a
 // client that asks again too early. TestBars fails without it.
 func (v *Visit) bar(a Answer, now time.Time) {
-	if a.Kind == classify.Limited && !a.Overloaded() && a.RetryAfter > 0 {
+	if a.isTooMany() && a.RetryAfter > 0 {
 		bars := slices.DeleteFunc(slices.Clone(v.h.bars.get(v.url, now)), func(b Bar) bool { return b.Proxy == a.Proxy })
 		v.h.bars.put(v.url, withLast(bars, Bar{a.Proxy, now.Add(a.RetryAfter)}, maxSuspects/2), now)
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/limit"
 	"github.com/proxyfleet/fleet/internal/request/classify"
 	"github.com/proxyfleet/fleet/lease"
 )
@@ -37,6 +38,9 @@ func (a Answer) endsAtReset() bool {
 	return a.Spent.Reset > 0 && a.RetryAfter <= a.Spent.Reset+checkTime
 }
 
+// isTooMany reports whether the site says that it limits the rate, which a 503 does not.
+func (a Answer) isTooMany() bool { return a.Kind == classify.Limited && !a.Overloaded() }
+
 // maxWait bounds what the headers of an answer may ask for.
 func (a Answer) maxWait() time.Duration { return cmp.Or(a.Pacing.MaxCooldown, defaultMaxWait) }
 
@@ -48,6 +52,8 @@ type Verdict struct {
 	Confirmed []Refusal
 	// Held reports whether the request will wait before another attempt, until the site may serve again.
 	Held bool
+	// Final reports whether the client should get the answer, without another attempt.
+	Final bool
 	// Check is a request to send through the same proxy immediately, if any. The caller passes the result to [Visit.Checked].
 	Check Canary
 }
@@ -72,6 +78,11 @@ func (v *Visit) Weigh(a Answer) Verdict {
 	verdict, spent := v.weighSpent(a, now)
 	if spent {
 		return verdict
+	}
+	if h, _ := v.holding(); h.returned(v.url) != nil {
+		h.returned(v.url).retries--
+		v.bar(a, now)
+		return Verdict{Compared: true, Final: true}
 	}
 	verdict = v.noteRefusal(v.addRefusal(a, now), a, now)
 	verdict.Confirmed = v.adjustReach(a, verdict.Confirmed, now)
@@ -108,11 +119,16 @@ func (v *Visit) notePage(a Answer, now time.Time) []Refusal {
 		return nil
 	}
 	cleared := s.clear(v.url)
+	s.waitHelped = s.waitHelped || (len(cleared) > 0 && now.Sub(cleared[0].at) > minPause)
 	v.reviewCanary(cleared, now)
 	confirmed := v.addRetryAfter(cleared, now)
 	confirmed = append(confirmed, v.endHoldAfterPage(a, len(cleared) > 0)...)
 	v.countPage(at, a.Number)
 	s.reviewSlowdown()
+	needless := s.caution.notePage(at, now)
+	if needless && v.h.config.EndCaution != nil {
+		v.h.config.EndCaution(v.targetName, s.part)
+	}
 	for _, r := range cleared {
 		confirmed = append(confirmed, s.compare(r, v.who)...)
 	}
@@ -158,6 +174,7 @@ func (v *Visit) addRefusal(a Answer, now time.Time) *refusal {
 		scope:   v.scope, url: v.url, number: a.Number, at: now, address: at, cleared: a.Final && a.Kind == classify.Limited,
 	}
 	r.Part = s.part
+	r.Inferred = a.RetryAfter > limit.LongRetryAfter && !v.isBinding(a)
 	r.keepsSession = v.keepsSession(r)
 	s.noteRepeats(r)
 	r.despiteCanary = r.repeated && s.canary.contradicts(now)
@@ -188,14 +205,22 @@ func (v *Visit) keepsSession(r *refusal) bool {
 func (v *Visit) noteRefusal(r *refusal, a Answer, now time.Time) (verdict Verdict) {
 	s := v.site
 	if h, l := v.passed(a); h != nil {
-		return v.notePassed(h, l, a, now)
+		verdict = v.notePassed(h, l, a, now)
+		verdict.Final = h.hold.isTested(now)
+		if verdict.Final {
+			r.retries = maxRetries
+		}
+		return verdict
 	}
 	excused := now.Before(s.excused) || now.Before(v.who.excused)
 	stated := !excused && !a.Pacing.Fixed && v.isStated(r) // under a fixed pace, Judge reports it
 	if stated {
 		s.asked = max(s.asked, r.RetryAfter)
 	}
-	if stated || s.belongsToLimit(r, a.Pacing.Scout, excused) {
+	known := stated || s.belongsToLimit(r, a.Pacing.Scout, excused)
+	cautious := !known && !excused && s.nearsBan(r)
+	s.caution.slowed = s.caution.slowed || cautious
+	if known || cautious {
 		r.unproven = a.Number[ofSite] <= s.confirmed && s.unprovenFrom > 0 && !s.slowdownHelped
 		verdict.Confirmed = s.confirm([]*refusal{r})
 	} else {

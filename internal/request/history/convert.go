@@ -126,12 +126,12 @@ func decodeTurn(t protocol.Turn) Turn {
 
 func encodeVerdict(v Verdict) protocol.Verdict {
 	reported := convertAll(v.Reported, func(r Reported) protocol.Reported { return protocol.Reported(r) })
-	return protocol.Verdict{Past: protocol.Past(v.Past), Compared: v.Compared, Held: v.Held, Check: string(v.Check), Reported: reported}
+	return protocol.Verdict{Past: protocol.Past(v.Past), Compared: v.Compared, Held: v.Held, Final: v.Final, Check: string(v.Check), Reported: reported}
 }
 
 func decodeVerdict(v protocol.Verdict) Verdict {
 	reported := convertAll(v.Reported, func(r protocol.Reported) Reported { return Reported(r) })
-	return Verdict{Past: blame.Past(v.Past), Compared: v.Compared, Held: v.Held, Check: blame.Canary(v.Check), Reported: reported}
+	return Verdict{Past: blame.Past(v.Past), Compared: v.Compared, Held: v.Held, Final: v.Final, Check: blame.Canary(v.Check), Reported: reported}
 }
 
 func encodeRetryAdvice(a RetryAdvice) protocol.RetryAdvice {

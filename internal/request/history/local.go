@@ -147,7 +147,7 @@ func (v *local) weigh(a *Answer) (verdict Verdict, confirmed []blame.Refusal) {
 		return verdict, nil
 	}
 	compared := v.compare(a)
-	verdict = Verdict{Past: verdict.Past, Compared: compared.Compared, Held: compared.Held, Check: compared.Check}
+	verdict = Verdict{Past: verdict.Past, Compared: compared.Compared, Held: compared.Held, Final: compared.Final, Check: compared.Check}
 	confirmed = worthReporting(compared.Confirmed)
 	for _, refusal := range confirmed {
 		if slices.ContainsFunc(v.attempts, func(own numbered) bool { return own.lease == refusal.Lease }) {

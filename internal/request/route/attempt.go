@@ -39,7 +39,7 @@ type attempt struct {
 
 	result   classify.Result
 	deadExit bool // as in the result, unless the next attempt keeps the exit
-	final    bool // its body cannot be read again
+	final    bool // its body cannot be read again, or the history wants the client to get the answer
 	late     bool // its answer did not come within the usual time
 	pending  bool // it is late, and goes on beside further attempts
 
@@ -48,6 +48,7 @@ type attempt struct {
 	compared  bool          // as in blame.Attempt
 	held      bool          // as in blame.Verdict
 	excused   bool          // a spent quota explains its refusal, so that it uses up no retry
+	movedLink bool          // its signed link may have been issued to another address
 	suspected bool          // its page may be a block page
 	fault     lease.Outcome // that was reported, if any
 	budget    blame.Budget  // for retries after its failure

@@ -26,6 +26,9 @@ func newFetch(r *Route, req *http.Request, content string) fetch {
 	r.request.http = req
 	r.request.hasBody = upstream.HasBody(req) || content != ""
 	r.request.credentials = keys.Credentials
+	if r.request.Session == "" && !keys.Classified {
+		r.request.signature = signatureOf(req.URL)
+	}
 	r.open(r.router.history.Visit(keys), req.URL.Host)
 	return fetch{r, keys.Location}
 }

@@ -20,6 +20,7 @@ const briefCall = time.Second / 4
 type judge struct {
 	reporter reporter
 	canary   canary
+	links    *signedLinks
 }
 
 // judge sends the reports that follow from the attempts so far.
@@ -45,6 +46,11 @@ func (j *judge) judge(ctx context.Context, past *attempts) {
 
 func (j *judge) weigh(ctx context.Context, past *attempts, a *attempt) {
 	j.reporter.faults.countRefusal(a)
+	misrouted := j.noteLink(a)
+	if misrouted {
+		a.compared = true // so that nothing is reported
+		return
+	}
 	if last := past.last(); a != last && last.result.Kind.Succeeded() {
 		brief, cancel := context.WithTimeout(ctx, briefCall)
 		defer cancel()
@@ -53,11 +59,22 @@ func (j *judge) weigh(ctx context.Context, past *attempts, a *attempt) {
 	j.compare(ctx, past, a, a.result)
 }
 
+// noteLink reports whether an attempt is the denial of a link that may be bound to another address.
+func (j *judge) noteLink(a *attempt) (misrouted bool) {
+	r := j.reporter.request
+	if r.signature == "" || a.followsRedirect {
+		return false
+	}
+	misrouted, a.movedLink = j.links.note(r.Target, r.signature, a.proxy, a.result.Kind)
+	return misrouted && !a.rotating
+}
+
 // compare has the history weigh a result of an attempt, and sends the canary request that it may ask for.
 func (j *judge) compare(ctx context.Context, past *attempts, a *attempt, result classify.Result) {
 	visit, answer := j.reporter.visit, j.answer(a, result, past.retries)
 	verdict := visit.Weigh(ctx, answer)
 	a.past, a.compared = verdict.Past, verdict.Compared
+	a.final = a.final || verdict.Final
 	if verdict.Check != "" {
 		answer.Canary = new(j.canary.send(ctx, a, verdict.Check))
 		verdict = visit.Weigh(ctx, answer)
@@ -107,7 +124,7 @@ func (j *judge) retryAdvice(ctx context.Context, a *attempt) history.RetryAdvice
 // revise judges the attempt of a request that has ended, as what it has turned out to be. Any goroutine may call it, so it works on a
 // copy of the judge.
 func (j *judge) revise(ctx context.Context, a *attempt, retries int) {
-	again := judge{reporter: j.reporter, canary: j.canary.detached()}
+	again := judge{reporter: j.reporter, canary: j.canary.detached(), links: j.links}
 	alone := attempts{all: []*attempt{a}, retries: retries}
 	again.judge(ctx, &alone)
 	j.reporter.visit.End(history.End{Attempts: alone.forBlame()})

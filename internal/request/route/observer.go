@@ -77,7 +77,7 @@ func (o *observer) observeResponse(p *reply, suspect traffic.Suspect) {
 	}
 	o.meter.Observe(traffic.Observation{
 		Target: p.origin.Target, Proxy: p.attempt.proxy, Result: result, Status: p.resp.StatusCode, Suspect: suspect,
-		Inspected: p.rules.Inspected, Credentials: p.origin.credentials, Session: p.origin.Session != "", Moved: moved,
+		Inspected: p.rules.Inspected, Credentials: p.origin.credentials, Session: p.origin.Session != "", Moved: moved || p.attempt.movedLink,
 	})
 }
 

@@ -31,8 +31,9 @@ type Request struct {
 	sharesLease bool          // with the other routes of its session, as in a gateway
 	http        *http.Request // nil for a tunnel
 	hasBody     bool
-	credentials bool // it has a key or a cookie
-	isCanary    bool // no client has made it
+	credentials bool   // it has a key or a cookie
+	signature   string // of its URL, unless it has none or a session
+	isCanary    bool   // no client has made it
 }
 
 // sessionKey identifies a session by name and selector, so that a client never gets a proxy that it has not selected.

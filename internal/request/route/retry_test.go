@@ -77,6 +77,7 @@ func TestSessionWaitsOutRateLimit(t *testing.T) {
 }
 
 // One refusal may be that of its URL, so it moves no session.
+// The Retry-After may be that of the URLs, so the session stays until three early trials have failed.
 func TestSessionLeavesLongRateLimit(t *testing.T) {
 	for _, pagesBefore := range []int{0, 16} {
 		eachFront(t, func(f *rig) {
@@ -91,9 +92,11 @@ func TestSessionLeavesLongRateLimit(t *testing.T) {
 				f.get(shop("s"))
 			}
 			f.equal("the first answer", f.page(shop("s"), "/first"), "429 a")
-			for i := range 4 {
-				f.page(shop("s"), "/", i)
-			}
+			waited := took(func() {
+				for i := 0; i < 12 && f.page(shop("s"), "/", i) != "200 b"; i++ {
+				}
+			})
+			f.equal(fmt.Sprint("it moves after ", waited), 25*time.Second < waited && waited < 75*time.Second, true)
 			f.equal("a later answer", f.get(shop("s")), "200 b")
 			f.equal("the first URL", f.page(shop("s"), "/first"), "200 b")
 		})

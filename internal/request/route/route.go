@@ -166,7 +166,7 @@ func (r *Route) open(visit history.Visit, host string) {
 	r.leaser = newLeaser(r.session, &r.acquirer)
 	r.turns = turnWaiter{acquirer: &r.acquirer, leaser: r.leaser, began: r.record.began}
 	reporter := reporter{request: &r.request, visit: visit, leaser: r.leaser, faults: &rt.faults, classified: rt.cfg.Classify != nil}
-	r.judge = judge{reporter: reporter, canary: canary{sender: &rt.sender, request: &r.request, visit: visit, wait: &r.wait}}
+	r.judge = judge{reporter: reporter, canary: canary{sender: &rt.sender, request: &r.request, visit: visit, wait: &r.wait}, links: &rt.links}
 	r.affinity = affinity{exits: &rt.exits, reporter: &r.judge.reporter, attempts: &r.attempts, excluded: &r.excluded, host: host}
 
 	r.affinity.excludeDoubtedExit()

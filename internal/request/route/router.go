@@ -102,6 +102,7 @@ type Router struct {
 	exits     exits
 	fallbacks fallbacks
 	reviews   reviews
+	links     signedLinks
 	tunnels   tunnelTable
 
 	life context.Context // ends at Close

@@ -227,9 +227,10 @@ func (s *search) leaveDeadExits() {
 }
 
 // isWorthWaiting reports whether to wait after a refusal. Once a working proxy has answered, waiting delays that answer, so the
-// route waits only for proxies that are known to come free.
+// route waits only for proxies that are known to come free. The Retry-After of a URL is such an answer, too.
 func (s *search) isWorthWaiting(none *lease.NoMatch) bool {
-	answered := s.attempts.any(func(a *attempt) bool { return a.result.Kind != classify.Unusable })
+	barred, _ := s.excluded.barred()
+	answered := len(barred) > 0 || s.attempts.any(func(a *attempt) bool { return a.result.Kind != classify.Unusable })
 	switch {
 	case none.Considered < s.next.Count:
 		return s.attempts.count() == 0 && (none.Starting || (!s.source.gateway && none.Excluded == 0))

@@ -26,7 +26,8 @@ var (
 	yieldVary   = flag.String("vary", "", "what the requests of BenchmarkYield carry: cookie, query or token (one for each worker), separated by commas")
 )
 
-// BenchmarkYield prints the table of the README: the same crawler with round-robin and under "proxyfleet run", on real rate limiters.
+// BenchmarkYield prints the table of the README: the same crawler with round-robin, with that and a backoff, and under
+// "proxyfleet run", on real rate limiters.
 // The crawls mostly wait, so all run concurrently, each with a site and proxies of its own.
 func BenchmarkYield(b *testing.B) {
 	vary := strings.Fields(strings.ReplaceAll(*yieldVary, ",", " "))
@@ -46,13 +47,13 @@ func BenchmarkYield(b *testing.B) {
 	}
 	fmt.Println("\nPages, refusals and lost pages of each crawl:")
 	for _, row := range rows {
-		fmt.Printf("  %s: round-robin %v, proxyfleet %v\n", row.name, row.roundRobin, row.fleet)
+		fmt.Printf("  %s: round-robin %v, with backoff %v, proxyfleet %v\n", row.name, row.roundRobin, row.backoff, row.fleet)
 	}
 	fmt.Printf("\nMedians of %d crawls of %v:\n\n", *yieldRuns, *yieldLength)
-	fmt.Println("| per-IP limit | round-robin: pages | refusals | lost pages | proxyfleet: pages | refusals | lost pages |")
-	fmt.Println("|---|--:|--:|--:|--:|--:|--:|")
+	fmt.Println("| pages / refusals / lost pages | round-robin | with backoff after a 429 | proxyfleet |")
+	fmt.Println("|---|--:|--:|--:|")
 	for _, row := range rows {
-		fmt.Printf("| %s | %s | %s |\n", row.name, medianCells(row.roundRobin), medianCells(row.fleet))
+		fmt.Printf("| %s | %s | %s | %s |\n", row.name, medianCell(row.roundRobin), medianCell(row.backoff), medianCell(row.fleet))
 	}
 	fmt.Println()
 	b.ReportMetric(0, "ns/op")
@@ -80,8 +81,8 @@ func TestYieldBenchmark(t *testing.T) {
 }
 
 type yieldRow struct {
-	name              string
-	roundRobin, fleet []*yieldCrawl
+	name                       string
+	roundRobin, backoff, fleet []*yieldCrawl
 }
 
 func startYield(t testing.TB, crawler yieldCrawler, runs int) (rows []yieldRow, all []*yieldCrawl) {
@@ -91,13 +92,16 @@ func startYield(t testing.TB, crawler yieldCrawler, runs int) (rows []yieldRow, 
 		crawler.Workers = l.workers
 		rotating := crawler
 		rotating.RoundRobin = true
+		backingOff := rotating
+		backingOff.Backoff = true
 		row := yieldRow{name: l.name}
 		for range runs {
 			row.roundRobin = append(row.roundRobin, &yieldCrawl{crawler: rotating, site: startLimitedSite(t, l)})
+			row.backoff = append(row.backoff, &yieldCrawl{crawler: backingOff, site: startLimitedSite(t, l)})
 			row.fleet = append(row.fleet, &yieldCrawl{crawler: crawler, site: startLimitedSite(t, l)})
 		}
 		rows = append(rows, row)
-		all = slices.Concat(all, row.roundRobin, row.fleet)
+		all = slices.Concat(all, row.roundRobin, row.backoff, row.fleet)
 	}
 	for _, c := range all {
 		c.start(t, program)
@@ -166,7 +170,7 @@ func (c *yieldCrawl) wait(t testing.TB) {
 	_, c.refusals = c.site.logged()
 }
 
-func medianCells(crawls []*yieldCrawl) string {
+func medianCell(crawls []*yieldCrawl) string {
 	var pages, refusals, lost []int
 	for _, c := range crawls {
 		pages = append(pages, c.pages)
@@ -178,7 +182,7 @@ func medianCells(crawls []*yieldCrawl) string {
 		slices.Sort(column)
 		cells = append(cells, withCommas(column[len(column)/2]))
 	}
-	return strings.Join(cells, " | ")
+	return strings.Join(cells, " / ")
 }
 
 func withCommas(n int) string {

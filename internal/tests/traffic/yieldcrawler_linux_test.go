@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/pause"
+	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
 )
 
 // yieldCrawler is an ordinary HTTP/1.1 crawler in a process of its own. It takes its CA from the environment.
@@ -25,6 +26,8 @@ type yieldCrawler struct {
 	Pages int64
 	// RoundRobin makes it rotate over proxies.txt. Otherwise it uses the proxy of its environment.
 	RoundRobin bool
+	// Backoff makes all workers wait after a 429.
+	Backoff bool
 	// Vary has the words of the flag -vary.
 	Vary []string
 }
@@ -42,6 +45,10 @@ func runYieldCrawler(description string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), c.Length)
 	defer cancel()
 	var next, good, lost atomic.Int64
+	var backoff *mocknet.Backoff
+	if c.Backoff {
+		backoff = new(mocknet.Backoff)
+	}
 	var workers sync.WaitGroup
 	for worker := range c.Workers {
 		workers.Go(func() {
@@ -51,7 +58,7 @@ func runYieldCrawler(description string) error {
 					return
 				}
 				request := c.request(ctx, worker, page)
-				arrived := fetchWithRetries(client, request)
+				arrived := fetchWithRetries(client, request, backoff)
 				if arrived {
 					good.Add(1)
 				} else if ctx.Err() == nil {
@@ -94,10 +101,12 @@ func (c yieldCrawler) request(ctx context.Context, worker int, page int64) *http
 	return r
 }
 
-// fetchWithRetries reports whether the page of a request has arrived in four tries.
-func fetchWithRetries(client *http.Client, r *http.Request) bool {
+// fetchWithRetries reports whether the page of a request has arrived in four tries. backoff may be nil.
+func fetchWithRetries(client *http.Client, r *http.Request, backoff *mocknet.Backoff) bool {
 	for range 4 {
+		pause.For(r.Context(), backoff.Left(r.Host))
 		if response, err := client.Do(r); err == nil {
+			backoff.Note(r.Host, response.StatusCode, response.Header.Get("Retry-After"))
 			text, err := io.ReadAll(io.LimitReader(response.Body, 1<<20))
 			response.Body.Close()
 			if err == nil && response.StatusCode == http.StatusOK {

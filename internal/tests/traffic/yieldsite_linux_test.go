@@ -78,9 +78,10 @@ func limiters(t testing.TB) []limiter {
 	script := filepath.Join(npmInstall(t, "testdata/express"), "yield.js")
 	return []limiter{
 		{"no limit", 8, 12, func(s *limitedSite) { s.startNginx("") }},
-		{"express-rate-limit, 30 requests a minute", 6, 12, func(s *limitedSite) { s.startExpress(script) }},
-		{"Apache mod_evasive, 5 requests a second", 16, 3, (*limitedSite).startApache},
-		{"nginx, 1 concurrent request", 6, 3, func(s *limitedSite) { s.startNginx("limit_conn address 1;") }},
+		{"express-rate-limit, 30 requests a minute per IP", 6, 12, func(s *limitedSite) { s.startExpress(script) }},
+		{"Apache mod_evasive, 5 requests a second per IP", 16, 3, (*limitedSite).startApache},
+		{"nginx, 1 concurrent request per IP", 6, 3, func(s *limitedSite) { s.startNginx("limit_conn address 1;") }},
+		{"no limit, but runs of 30 URLs always get 503", 8, 12, func(s *limitedSite) { s.startNginx(`if ($uri ~ "[13579][789].$") { return 503; }`) }},
 	}
 }
 

@@ -4,6 +4,7 @@
 //	go test -v ./internal/tests/yield                                         # one line for each crawl, as fleet/round-robin
 //	go test -v ./internal/tests/yield -run 'Messy/^limit$' -seeds 1 -trace    # requests, reports and paces
 //	go test -v ./internal/tests/yield -run Drawn -sites 200 -first 1000
+//	go test -v ./internal/tests/yield -run Fair -sites 200 -first 1000       # the same sites, by the time for one list of pages
 //	hack/compare-yield.sh main . Limiters                                     # the crawls that a change has changed
 //
 // "make test" runs TestSample, and "make test-backends" the others.

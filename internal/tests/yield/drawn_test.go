@@ -76,14 +76,14 @@ func (s *survey) judge(t *testing.T) {
 			t.Errorf("%s: want at most %.0f%%", figure, 100*most)
 		}
 	}
-	mayFallShort, mayBeBlocked := mostUnderFloor, mostBlocks
+	mayFallShort, mayLose := mostUnderFloor, mostLost
 	if *goals {
-		mayFallShort, mayBeBlocked = 0.06, 0.3
+		mayFallShort, mayLose = 0.06, 0.2
 	}
 	refusals := median(s.limited, func(c comparison) float64 { return share(c.ours.refusals, c.theirs.refusals) })
 	check("sites under 0.7 of round-robin's pages", under(floor), mayFallShort)
 	check("sites under 0.9", under(0.9), 0.4)
-	check("lost pages, of round-robin's", share(s.ours.lost, s.theirs.lost), 0.2)
+	check("lost pages, of round-robin's", share(s.ours.lost, s.theirs.lost), mayLose)
 	check("refusals at the median site with a limit, of round-robin's", refusals, 0.25)
-	check("blocks and bans, of round-robin's", share(s.ours.bans, s.theirs.bans), mayBeBlocked)
+	check("blocks and bans, of round-robin's", share(s.ours.bans, s.theirs.bans), 0.3)
 }

@@ -35,7 +35,7 @@ func TestFair(t *testing.T) {
 			if isMuchSlower(plain.ours, plain.theirs) {
 				remarks = " MUCH SLOWER"
 			}
-			if plain.ours.stall >= longStall && !d.mayClose {
+			if plain.ours.stall >= longStall && plain.theirs.stall < longStall/2 && !d.mayClose { // pages that hang stall any crawler
 				t.Errorf("the site would serve, but the fleet gets no page for %v", plain.ours.stall.Round(time.Second))
 			}
 			fmt.Fprintf(t.Output(), "list-%d %v/%.1f stall %.0f%s |%s\n", seed, plain, polite.theirs.took.Seconds(), plain.ours.stall.Seconds(), remarks, d.about)

@@ -21,9 +21,9 @@ func gaps() map[string]func(*goal) {
 // The drawn crawls miss their goal too: one in eight new ones is below the floor.
 const mostUnderFloor = 0.15
 
-// They also have more blocks than their goal of 0.3 of round-robin's. Site 35 alone has six of seven: its images and folders hide a
-// limit that answers with a challenge. Without those, the 40 sites have 0.16.
-const mostBlocks = 0.65
+// They also lose more pages than their goal of 0.2 of round-robin's. Two long crawls have most of them. At site 16 a silent proxy
+// keeps round-robin under the limit, and at site 22 its sessions happen to begin on no blocked proxy.
+const mostLost = 0.3
 
 // By the fair measure, the goal is that one site in 25 at most is much slower.
 const mostMuchSlower = 0.1

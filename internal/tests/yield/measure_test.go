@@ -80,8 +80,7 @@ func withRoundRobin(t *testing.T, s *site) result {
 func withDomainBackoff(t *testing.T, s *site) result {
 	return s.runs(func(number, length int) result {
 		rr := &roundRobin{site: s, idle: map[tunnel]int{}}
-		backoff := &domainBackoff{next: rr.way, hosts: map[string]hostBackoff{}}
-		return runCrawler(t.Context(), s, backoff.way, number, length, nil)
+		return runCrawler(t.Context(), s, backingOff(rr.way), number, length, nil)
 	})
 }
 

@@ -34,6 +34,7 @@ func stalls() []named {
 		{"throttled-solo", goal{ratio: 0.7, lost: 1, stall: 120}, section(15, refuse(429), oneCookie).with(func(c *crawl) { c.workers = 1 })},
 		{"cookie-window", goal{ratio: floor, lost: 0.05, polite: true}, crawl{answers: ofCookie.behaviour(), header: oneCookie, length: 600}},
 		{"key-window-long", goal{ratio: floor, lost: 0.05, polite: true}, crawl{answers: ofCookie.behaviour(), header: oneKey, length: 600}},
+		{"down429-key", goal{ratio: 0.85, lost: 0.05}, crawl{answers: during(span{20, 80}, refuse(429)), header: oneKey, length: 200}},
 		{"asked-ban", goal{ratio: 1, mayLose: true, polite: true}, crawl{answers: asking(perSecond(0.5).blocking(1, 600, untilQuiet)), proxies: 4, workers: 3, length: 1500}},
 		{"noisy-limit", atLeast(0.75), crawl{answers: firstOf(perSecond(0.6).behaviour(), atRandom(0.05, 429)), proxies: 8, length: 600}},
 		{"fail2ban-halved", goal{ratio: 2, noBan: true}, usualCrawl(changing(halved(0.8), 200, halved(0.4)))},

@@ -35,18 +35,19 @@ type address struct {
 	blocks      int       // how many blocks it has had
 	saved       time.Time // when it was last saved, if ever
 
-	sent       time.Time     // the time of its latest request
-	backoffEnd time.Time     // the end of its last backoff
-	unblocked  time.Time     // the time of the request that has ended its last block
-	gap        time.Duration // the interval that its recent requests have had, without jitter
-	lastGap    time.Duration // that of the latest one, or 0
-	kind       RefusalKind   // the refusal that has begun its last block
-	cycle      cycle
-	mean       mean
-	burst      int    // the pages of its first cycle, or 0
-	block      *block // nil unless its last answer was a refusal
-	speed      speed
-	noise      addressNoise
+	sent          time.Time     // the time of its latest request
+	backoffEnd    time.Time     // the end of its last backoff
+	unblocked     time.Time     // the time of the request that has ended its last block
+	relapsesUntil time.Time     // until when further silence would follow the load
+	gap           time.Duration // the interval that its recent requests have had, without jitter
+	lastGap       time.Duration // that of the latest one, or 0
+	kind          RefusalKind   // the refusal that has begun its last block
+	cycle         cycle
+	mean          mean
+	burst         int    // the pages of its first cycle, or 0
+	block         *block // nil unless its last answer was a refusal
+	speed         speed
+	noise         addressNoise
 }
 
 // cycle is the pages of an address since its last block, or the last outage.

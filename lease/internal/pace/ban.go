@@ -46,11 +46,16 @@ func (s *site) smallWave() int  { return max(2, len(s.addresses)/20) }
 func (s *site) mediumWave() int { return max(3, len(s.addresses)/10) }
 func (s *site) largeWave() int  { return max(4, len(s.addresses)/5) }
 
+// isInWave reports whether a block that begins now belongs to the latest wave.
+func (s *site) isInWave() bool {
+	return s.bans.wave != nil && s.pages-s.bans.wave.pages <= len(s.addresses)
+}
+
 // joinWave takes the first refusal of a block. A site that has banned single addresses may begin to ban many, which ends that
 // verdict.
 func (s *site) joinWave(a *address) {
 	b := &s.bans
-	if b.wave == nil || s.pages-b.wave.pages > len(s.addresses) {
+	if !s.isInWave() {
 		s.beginWave()
 	}
 	b.wave.size++

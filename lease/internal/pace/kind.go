@@ -14,26 +14,30 @@ const (
 	kindCount
 )
 
-// refusalKinds has the time at which a limit of a target has last given each answer. Where a limit answers with 429, any other status is
-// unrelated: it belongs to another event, such as a restart, and says nothing about the pace. It shows a second limit only if an address
-// gets it again within a few pages, or for a long block while others are served. Silence has no status, and may be a slow 429.
+// refusalKinds has the time at which a limit of a target has last given each answer. An unrelated refusal belongs to another event, and
+// says nothing about the pace: where a limit answers with 429, any other status may be a restart, and anywhere silence may be a pause
+// of the proxy. It shows a limit only if it follows the load, and so comes again soon, or if the status lasts while others are served.
 type refusalKinds [kindCount]time.Time
 
-// isUnrelated reports whether a refusal is of another kind than those of the limits. A site that limits with 429 may also answer
-// 503 while it restarts.
+// isUnrelated reports whether a refusal is of another kind than those of the limits. mayBePause is the result of site.mayBePause.
 //
-// TestOtherAnswersDoNotSlowALimitOf429 fails without this.
-func (n *refusalKinds) isUnrelated(kind RefusalKind, now time.Time) bool {
-	otherStatus := kind == Unavailable || kind == Denied
-	return otherStatus && !n[TooMany].IsZero() && now.Sub(n[kind]) > banMemory
+// TestOtherAnswersDoNotSlowALimitOf429 and TestAPauseOfAProxyTeachesNoPace fail without this.
+func (n *refusalKinds) isUnrelated(kind RefusalKind, mayBePause bool, now time.Time) bool {
+	switch {
+	case kind == TooMany, now.Sub(n[kind]) <= banMemory:
+		return false
+	case kind == Silent:
+		return mayBePause
+	}
+	return !n[TooMany].IsZero()
 }
 
 // beginBlock takes the first refusal of a block. A site with a second limit refuses an address again within a few pages, in the
-// same way.
-func (n *refusalKinds) beginBlock(a *address, kind RefusalKind, now time.Time) {
-	again := a.kind == kind && a.cycle.pages < lonePages
+// same way. One that limits by silence does so before the address has been served for much longer than it was silent.
+func (n *refusalKinds) beginBlock(a *address, kind RefusalKind, unrelated bool, now time.Time) {
+	soon := a.cycle.pages < lonePages || (kind == Silent && now.Before(a.relapsesUntil))
+	a.block.unrelated = unrelated && !(a.kind == kind && soon)
 	a.kind = kind
-	a.block.unrelated = !again && n.isUnrelated(kind, now)
 	if !a.block.unrelated {
 		n[kind] = now
 	}
@@ -41,7 +45,8 @@ func (n *refusalKinds) beginBlock(a *address, kind RefusalKind, now time.Time) {
 
 // endBlock takes the length of a block that a page has ended. A second limit may show as one long block of an address.
 func (n *refusalKinds) endBlock(a *address, length time.Duration, now time.Time) {
-	if a.block.unrelated && length >= banAfter {
+	a.relapsesUntil = now.Add(pauseFactor * max(length, minBlock))
+	if a.block.unrelated && a.kind != Silent && length >= banAfter {
 		n[a.kind] = now
 	}
 }

@@ -131,6 +131,20 @@ func (t *Table) Hasten(target string, gap time.Duration) {
 	}
 }
 
+// Tolerate takes the news that a target does not ban for refusals. Some were reported only for fear of that, so the addresses leave
+// their paces behind. A limit then costs each of them a refusal.
+//
+// TestStalls/noisy-limit of internal/tests/yield fails without this.
+func (t *Table) Tolerate(target string, now time.Time) {
+	s := t.sites[target]
+	if s == nil || !s.isLimiting {
+		return
+	}
+	s.tolerant = true
+	s.scout.cheap = true
+	s.leavePaces(now)
+}
+
 // unlearn undoes all slowdowns. A site that bans single addresses, or whose backend fails, refuses as much at a slower pace.
 //
 // TestSlowdownsEndWithTheErrorsOfABackend fails without this.

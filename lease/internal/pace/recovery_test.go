@@ -53,6 +53,18 @@ func TestOtherAnswersDoNotSlowALimitOf429(t *testing.T) {
 	}
 }
 
+// A mobile proxy is away for some seconds now and then. A firewall that limits by silence comes back as soon as the load does.
+func TestAPauseOfAProxyTeachesNoPace(t *testing.T) {
+	for every, paced := range map[int64]bool{120: false, 25: true} {
+		c := confirming(3, Silent)
+		c.run(30*time.Second, always)
+		c.run(5*time.Minute, func(address int, now time.Time) bool { return address != 1 || now.Unix()%every >= 10 })
+		if got := len(c.Summaries(c.now)) > 0; got != paced {
+			t.Errorf("10 s of silence in each %d s: the paces are %+v", every, c.Summaries(c.now))
+		}
+	}
+}
+
 func TestSecondLimitWithAnotherAnswerIsLearned(t *testing.T) {
 	c := confirming(4, TooMany)
 	c.run(5*time.Minute, buckets(2*time.Second))

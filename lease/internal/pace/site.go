@@ -111,8 +111,8 @@ func (s *site) drop(a *address) {
 // count updates paced and rate after a change of an address.
 func (s *site) count(a *address) {
 	if a.rate > 0 {
-		s.paced = s.paced-1
-		s.rate = s.rate-a.rate
+		s.paced = s.paced - 1
+		s.rate = s.rate - a.rate
 		a.rate = 0
 	}
 	if s.paced == 0 {
@@ -365,13 +365,14 @@ func (s *site) refuse(a *address, v Attempt, r Refusal) time.Duration {
 	if !r.Confirmed {
 		s.noise.count(v.Sent)
 	}
-	if s.refusalKinds.isUnrelated(r.Kind, v.Now) {
+	unrelated := s.refusalKinds.isUnrelated(r.Kind, s.mayBePause(a, v.Now), v.Now)
+	if unrelated {
 		s.outage.unrelated++
 	} else {
 		a.strike(v.Now)
 	}
 	if a.block == nil {
-		s.slowDown(a, v, r)
+		s.slowDown(a, v, r, unrelated)
 	}
 	if s.outage.refusals == 0 || v.Sent.After(s.outage.sent) {
 		s.outage.sent = v.Sent
@@ -389,11 +390,20 @@ func (s *site) refuse(a *address, v Attempt, r Refusal) time.Duration {
 	return backoff
 }
 
-// slowDown begins the block of an address.
-func (s *site) slowDown(a *address, v Attempt, r Refusal) {
+// mayBePause reports whether the silence of an address may be a pause of its proxy. Near a ban it is that ban, and a limit silences
+// the addresses of an even rotation together.
+//
+// TestLimiters/haproxy-drop of internal/tests/yield fails without this.
+func (s *site) mayBePause(a *address, now time.Time) bool {
+	together := a.block == nil && s.isInWave() && s.bans.wave.size+1 >= s.smallWave()
+	return s.affordsRefusal(a, now) && !together
+}
+
+// slowDown begins the block of an address. unrelated is the result of refusalKinds.isUnrelated.
+func (s *site) slowDown(a *address, v Attempt, r Refusal, unrelated bool) {
 	s.noteRefused(a, v, r)
 	a.block = &block{began: v.Now, next: a.learner, confirmed: r.Confirmed}
-	s.refusalKinds.beginBlock(a, r.Kind, v.Now)
+	s.refusalKinds.beginBlock(a, r.Kind, unrelated, v.Now)
 	s.joinWave(a)
 	a.block.explained = a.block.unrelated || s.explains(a, v)
 	a.blocks++

@@ -61,6 +61,7 @@ type Verdict struct {
 	Past     Past       `json:"Past"`
 	Compared bool       `json:"Compared"`
 	Held     bool       `json:"Held"`
+	Final    bool       `json:"Final,omitzero"`
 	Check    string     `json:"Check"`
 	Reported []Reported `json:"Reported"`
 }

@@ -1,0 +1,68 @@
+package blame
+
+import (
+	"slices"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/request/classify"
+)
+
+// By default, fail2ban bans an address for so many refusals within so long.
+const banStrikes, banMemory = 5, 10 * time.Minute
+
+// attemptsPerStrike is the most attempts for each refusal at which the strikes of an address count as dense.
+const attemptsPerStrike = 16
+
+// nearsBan reports whether a refusal at a learned pace brings its address close to a ban. A site with fail2ban counts it even if it is chance,
+// so the pace must count it too. The crawl TestCrowdAtSiteThatBans fails without it.
+func (s *site) nearsBan(r *refusal) bool {
+	if s.confirmed == 0 || s.interval == 0 || r.NeverServed || slices.Contains(s.caution.tolerated, r.Kind) || !s.limitsWith(r.Kind) {
+		return false
+	}
+	strikes := 0
+	ofURL := s.badURLs || r.repeated
+	for _, earlier := range r.address.refusals {
+		if earlier.Kind == r.Kind && r.at.Sub(earlier.at) < banMemory {
+			strikes++
+			ofURL = ofURL && !earlier.cleared
+		}
+	}
+	return !ofURL && strikes > 1 && strikes < banStrikes && s.mayBeAtLimit(r, strikes)
+}
+
+// mayBeAtLimit reports whether the refusals of an address, its strikes, deserve caution. If random errors have caused the first slowdown of a
+// quick crawl, they go on at any pace, and each report would slow it further.
+func (s *site) mayBeAtLimit(r *refusal, strikes int) bool {
+	attempts := r.number[ofAddress]
+	dense := attempts <= strikes*attemptsPerStrike || len(r.address.since(attempts-banStrikes, ofAddress)) > 1
+	return dense || s.slowdownHelped || s.interval >= time.Second
+}
+
+// banDelay is the longest that a site is expected to take from the last strike to the ban.
+const banDelay = 5 * time.Second
+
+// caution is what a site has shown about bans for repeated refusals.
+type caution struct {
+	tolerated []classify.Kind // the refusals for which it does not ban
+	slowed    bool            // refusals were confirmed only because they might lead to a ban
+}
+
+// notePage takes a page for an address. A site that still serves it after more refusals than fail2ban allows has no such ban. The result reports
+// whether that is news, and caution has slowed the crawl. The crawl TestStalls/noisy-limit fails without it.
+func (c *caution) notePage(a *address, now time.Time) (needless bool) {
+	if len(a.refusals) <= banStrikes {
+		return false
+	}
+	last := a.refusals[len(a.refusals)-1]
+	if now.Sub(last.at) < banDelay || last.Kind == classify.Unanswered || slices.Contains(c.tolerated, last.Kind) {
+		return false
+	}
+	strike := func(r *refusal) bool { return r.Kind == last.Kind && r.cleared && now.Sub(r.at) < banMemory }
+	if sampleOf(a.refusals, ofAddress, strike).Refusals <= banStrikes {
+		return false
+	}
+	c.tolerated = append(c.tolerated, last.Kind)
+	needless = c.slowed
+	c.slowed = false
+	return needless
+}

@@ -1,0 +1,66 @@
+package route
+
+import (
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/recent"
+	"github.com/proxyfleet/fleet/internal/request/classify"
+	"github.com/proxyfleet/fleet/internal/request/history"
+)
+
+const (
+	// linkMemory is for how long the answers to the signed links of a target are remembered.
+	linkMemory = 10 * time.Minute
+	// unboundAfter is how many pages in a row show that signed links work at any address.
+	unboundAfter = 4
+)
+
+// signedLinks finds the targets that may bind signed links to the address that has got them, as those of a playlist. The fleet causes
+// the denial of such a link by sending it through another proxy, so that denial is no ban. The zero value is ready, and safe for
+// concurrent use.
+type signedLinks struct {
+	byTarget recent.Map[string, linkUse]
+}
+
+// linkUse is what a target has answered to signed links.
+type linkUse struct {
+	signature, proxy string // of the last page
+	pages            int    // since the last denial
+	unbound          bool
+}
+
+// note takes the result of an attempt for a signed link. misrouted reports whether it is a denial that the address may not have
+// earned. moved is as in [traffic.Observation].
+func (s *signedLinks) note(target, signature, proxy string, kind classify.Kind) (misrouted, moved bool) {
+	s.byTarget.Update(target, linkMemory, func(u linkUse) linkUse {
+		switch kind {
+		case classify.Forbidden:
+			u.pages = 0
+			misrouted = !u.unbound
+			moved = misrouted && u.proxy != ""
+		case classify.Served:
+			u.pages++
+			u.unbound = u.unbound || u.pages >= unboundAfter || (u.signature == signature && u.proxy != proxy)
+			moved = u.unbound && u.proxy != proxy
+			u.signature, u.proxy = signature, proxy
+		default:
+		}
+		return u
+	})
+	return misrouted, moved
+}
+
+// signatureOf returns a digest of the parameters that sign a URL, judging by the names that CDNs and nginx use. It is "" if there are none.
+func signatureOf(u *url.URL) string {
+	var signature string
+	for parameter := range strings.SplitSeq(u.RawQuery, "&") {
+		name, _, _ := strings.Cut(parameter, "=")
+		switch strings.ToLower(name) {
+		case "token", "__token__", "hdnts", "hdntl", "hdnea", "sig", "signature", "hmac", "hash", "md5", "verify", "x-amz-signature", "x-goog-signature":
+			signature += parameter
+		}
+	}
+	return history.Digest(signature)
+}
