@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/limit"
 	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
 
@@ -85,6 +86,8 @@ func (c *cooldown) start(w window, now time.Time) bool {
 	}
 	banned := now.Before(c.until) && c.outcome != Unreachable
 	c.neverServed = c.neverServed && w.Detected && w.RetryAfter == 0 // An explicit ban or a Retry-After holds whatever arrives later.
+	binding := (w.RetryAfter > limit.LongRetryAfter && !w.Inferred) || (banned && !c.inferred && c.retryAfter > limit.LongRetryAfter)
+	c.inferred = c.inferred && !binding
 	if c.covers(w, banned, now) {
 		return false
 	}
@@ -100,7 +103,7 @@ func (c *cooldown) start(w window, now time.Time) bool {
 	}
 	c.begin(w.by.id, w.Outcome, w.RetryAfter, now)
 	c.backoff, c.silent = w.backoff, w.silent
-	c.inferred = w.backoff && w.Inferred
+	c.inferred = w.backoff && w.Inferred && !binding
 	c.neverServed = w.neverServed
 	return true
 }

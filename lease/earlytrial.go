@@ -31,7 +31,7 @@ func (all earlyTrials) shorten(c *cooldown, now time.Time) {
 	case !c.inferred:
 		all.forget(c)
 		return
-	case t == nil, now.After(t.asked):
+	case t == nil, now.After(t.asked), t.of != c && c.steps == 1 && t.pause > 2*firstEarlyTrial: // A new backoff may have another cause.
 		t = &earlyTrial{of: c, pause: firstEarlyTrial}
 		all[c.target] = t
 	case t.of != c:

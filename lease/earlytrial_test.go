@@ -46,7 +46,6 @@ func TestEarlyTrials(t *testing.T) {
 		p.tells(p.getsAfter(8*time.Second, forShop, "a"), lease.Report{Outcome: lease.RateLimited, Detected: true})
 		p.tells(p.getsAfter(16*time.Second, forShop, "a"), page)
 		p.hasCooldowns(0)
-		p.hasPaces(0)
 	})
 	withLongBackoffs(t, "are not made for a binding Retry-After", false, func(p *pacer, _ func()) {
 		p.getsAfter(10*time.Minute, forShop, "a")

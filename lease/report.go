@@ -172,21 +172,22 @@ func (m *Memory) reportOnTarget(p *member, t *slot, r report, now time.Time) {
 	m.startCooldown(p, t, r, now)
 }
 
-// endCooldowns ends the cooldowns that a success refutes. p is nil if the proxy is gone.
+// endCooldowns ends the cooldowns that a success refutes. The slowdowns stay, because it refutes only the length of the wait.
+// p is nil if the proxy is gone.
 func (m *Memory) endCooldowns(p *member, by *slot, r report, now time.Time) {
 	refuted := m.cooldowns.succeed(p, by, r.key, now)
 	if refuted == "" {
 		return
 	}
 	if p != nil {
-		m.throttle.refute(p, refuted)
+		m.throttle.unblock(p, refuted)
 	}
 	for c := range m.cooldowns.selected(CooldownFilter{Target: refuted.name()}, nil) {
 		if !c.inferred || c.target != refuted {
 			continue
 		}
 		for _, other := range c.exit.proxies {
-			m.throttle.refute(other, refuted)
+			m.throttle.unblock(other, refuted)
 		}
 		m.cooldowns.drop(c)
 	}

@@ -316,9 +316,6 @@ func (t *throttle) unblock(p *member, target targetKey) bool {
 	return t.paces.Unblock(p.candidate.at(target))
 }
 
-// refute forgets the block of a proxy and what it would have taught, because its Retry-After has turned out wrong.
-func (t *throttle) refute(p *member, target targetKey) { t.paces.Refute(p.candidate.at(target)) }
-
 // hasten implements [Memory.Hasten].
 func (t *throttle) hasten(target targetKey, gap time.Duration) { t.paces.Hasten(target.String(), gap) }
 

@@ -58,11 +58,25 @@ func (c *caution) notePage(a *address, now time.Time) (needless bool) {
 		return false
 	}
 	strike := func(r *refusal) bool { return r.Kind == last.Kind && r.cleared && now.Sub(r.at) < banMemory }
-	if sampleOf(a.refusals, ofAddress, strike).Refusals <= banStrikes {
+	if sampleOf(a.refusals, ofAddress, strike).Refusals <= banStrikes || wasBlocked(a) {
 		return false
 	}
 	c.tolerated = append(c.tolerated, last.Kind)
 	needless = c.slowed
 	c.slowed = false
 	return needless
+}
+
+// wasBlocked reports whether an address was refused without a page for long. That may have been a short ban.
+func wasBlocked(a *address) bool {
+	first := a.refusals[0]
+	for i, r := range a.refusals[1:] {
+		if r.number[ofAddress] != a.refusals[i].number[ofAddress]+1 {
+			first = r
+		}
+		if r.at.Sub(first.at) > 2*minPause {
+			return true
+		}
+	}
+	return false
 }

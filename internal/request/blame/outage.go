@@ -171,16 +171,16 @@ func (v *Visit) applyCause(h *subject, l level, a Answer, canary classify.Kind, 
 		return Verdict{Confirmed: s.confirm(series)}
 	default:
 		h.hold.cause = cause
-		s.planTest(h.hold, now)
+		v.planTest(h.hold, a, now)
 		return Verdict{Held: true, Confirmed: v.continueHold(h.hold, series, a, now)}
 	}
 }
 
 // planTest sets when new URLs begin to test a hold whose cause is only inferred. Each test costs a page if the site does limit, so the time
 // depends on what it has shown before. The crawl TestStalls/throttled-section fails without it.
-func (s *site) planTest(h *hold, now time.Time) {
-	switch {
-	case s.canary.showsOutage(now):
+func (v *Visit) planTest(h *hold, a Answer, now time.Time) {
+	switch s := v.site; {
+	case s.canary.showsOutage(now), a.RetryAfter > 0 && !v.isInferred(a):
 		h.tested = time.Time{}
 	case !h.tested.IsZero():
 	case s.waitHelped:
@@ -229,16 +229,16 @@ func (v *Visit) continueHold(h *hold, series []*refusal, a Answer, now time.Time
 // obey makes a hold last until the end of a Retry-After, unless it is only inferred that this holds for other URLs.
 func (v *Visit) obey(h *hold, until time.Time, a Answer, now time.Time) {
 	switch {
-	case until.Sub(now) <= limit.LongRetryAfter || v.isBinding(a):
+	case until.Sub(now) <= limit.LongRetryAfter || !v.isInferred(a):
 		h.asked = until
 	case h.tested.After(now): // the refused URLs have nothing to wait for
 		h.tested = now
 	}
 }
 
-// isBinding reports whether even a long Retry-After holds for other URLs without a test.
-func (v *Visit) isBinding(a Answer) bool {
-	return a.Pacing.Fixed || a.Spent.Limit > 0 || v.endangersKey(a)
+// isInferred reports whether the Retry-After of an answer needs a test before it holds for other URLs.
+func (v *Visit) isInferred(a Answer) bool {
+	return a.RetryAfter > limit.LongRetryAfter && !a.Pacing.Fixed && a.Spent.Limit == 0 && !v.endangersKey(a)
 }
 
 // mustObeyRetryAfter reports whether the Retry-After of an answer holds for the whole caller, and is neither that of its URL nor a guess. Bad

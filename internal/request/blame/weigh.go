@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/limit"
 	"github.com/proxyfleet/fleet/internal/request/classify"
 	"github.com/proxyfleet/fleet/lease"
 )
@@ -174,7 +173,7 @@ func (v *Visit) addRefusal(a Answer, now time.Time) *refusal {
 		scope:   v.scope, url: v.url, number: a.Number, at: now, address: at, cleared: a.Final && a.Kind == classify.Limited,
 	}
 	r.Part = s.part
-	r.Inferred = a.RetryAfter > limit.LongRetryAfter && !v.isBinding(a)
+	r.Inferred = v.isInferred(a)
 	r.keepsSession = v.keepsSession(r)
 	s.noteRepeats(r)
 	r.despiteCanary = r.repeated && s.canary.contradicts(now)

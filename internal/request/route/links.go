@@ -28,7 +28,8 @@ type signedLinks struct {
 type linkUse struct {
 	signature, proxy string // of the last page
 	pages            int    // since the last denial
-	unbound          bool
+	unbound          bool   // links have worked wherever they were sent
+	proven           bool   // one signature has worked at two addresses
 }
 
 // note takes the result of an attempt for a signed link. misrouted reports whether it is a denial that the address may not have
@@ -38,11 +39,13 @@ func (s *signedLinks) note(target, signature, proxy string, kind classify.Kind) 
 		switch kind {
 		case classify.Forbidden:
 			u.pages = 0
+			u.unbound = u.proven || (u.unbound && (u.signature != signature || u.proxy == proxy))
 			misrouted = !u.unbound
 			moved = misrouted && u.proxy != ""
 		case classify.Served:
 			u.pages++
-			u.unbound = u.unbound || u.pages >= unboundAfter || (u.signature == signature && u.proxy != proxy)
+			u.proven = u.proven || (u.signature == signature && u.proxy != proxy)
+			u.unbound = u.unbound || u.proven || u.pages >= unboundAfter
 			moved = u.unbound && u.proxy != proxy
 			u.signature, u.proxy = signature, proxy
 		default:

@@ -21,10 +21,13 @@ func TestSignedLinks(t *testing.T) {
 			eachFront(t, func(f *rig) {
 				for proxy := range strings.FieldsSeq("a b c d") {
 					f.site(proxy, func(w http.ResponseWriter, r *http.Request) {
-						if !test.serves(proxy, r.URL.Query().Get("token")) {
+						if token := r.URL.Query().Get("token"); token != "" && !test.serves(proxy, token) {
 							w.WriteHeader(http.StatusForbidden)
 						}
 					})
+				}
+				for i := range 8 {
+					f.page(shop(""), "/thumbnails/", i, "?sig=", i)
 				}
 				for token := range strings.FieldsSeq("a b c") {
 					for i := range 12 {

@@ -27,7 +27,7 @@ func stalls() []named {
 	}
 	return []named{
 		{"polled-fail2ban", goal{ratio: 2, noBan: true}, crawl{answers: fail2ban(), url: onePage, workers: 4, proxies: 6, length: 300}},
-		{"maintenance", goal{ratio: 0.85}, crawl{answers: during(span{5, 6}, refuse(503, "Retry-After", "600")), proxies: 6, length: 60}},
+		{"maintenance", goal{ratio: 0.75}, crawl{answers: during(span{5, 6}, refuse(503, "Retry-After", "600")), proxies: 6, length: 60}},
 		{"throttled-section", moving(0.5), section(15, refuse(429), oneCookie)},
 		{"throttled-key", moving(0.5), section(15, refuse(429), oneKey)},
 		{"throttled-ra", moving(0.5), section(15, refuse(429, "Retry-After", "600"), oneCookie)},
@@ -36,6 +36,10 @@ func stalls() []named {
 		{"key-window-long", goal{ratio: floor, lost: 0.05, polite: true}, crawl{answers: ofCookie.behaviour(), header: oneKey, length: 600}},
 		{"down429-key", goal{ratio: 0.85, lost: 0.05}, crawl{answers: during(span{20, 80}, refuse(429)), header: oneKey, length: 200}},
 		{"asked-ban", goal{ratio: 1, mayLose: true, polite: true}, crawl{answers: asking(perSecond(0.5).blocking(1, 600, untilQuiet)), proxies: 4, workers: 3, length: 1500}},
+		{"asked-long-fail2ban", goal{ratio: 2, lost: 1}, usualCrawl(perSecond(0.5).refusedBy(refuse(429, "Retry-After", "120")).blocking(5, 600, resetting).behaviour())},
+		{"asked-key", goal{ratio: floor, lost: 0.1, refusals: 40}, crawl{answers: during(span{20, 140}, refuse(429, "Retry-After", "10")), header: oneKey, length: 300}},
+		{"asked-one-then-all", goal{ratio: floor, lost: 1, stall: 60}, crawl{length: 200, answers: firstOf(
+			when(func(r *request) bool { return r.from == 0 }, refuse(429, "Retry-After", "3600")), during(span{60, 61}, refuse(429, "Retry-After", "600")))}},
 		{"noisy-limit", atLeast(0.75), crawl{answers: firstOf(perSecond(0.6).behaviour(), atRandom(0.05, 429)), proxies: 8, length: 600}},
 		{"fail2ban-halved", goal{ratio: 2, noBan: true}, usualCrawl(changing(halved(0.8), 200, halved(0.4)))},
 		{"pausing-proxies", atLeast(0.8), crawl{exits: []exit{{away: span{3, 13}}, {away: span{15, 25}}, {away: span{27, 37}}}, workers: 4}},

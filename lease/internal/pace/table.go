@@ -211,18 +211,6 @@ func (t *Table) Unblock(p Pair) bool {
 	return true
 }
 
-// Refute is like Unblock for a block that has had another cause than the pace. The address returns to its earlier one.
-func (t *Table) Refute(p Pair) {
-	s := t.sites[p.Target]
-	a := s.find(p)
-	if a == nil || a.block == nil {
-		return
-	}
-	a.block.next = a.learner
-	s.lesson.void = s.lesson.void || !s.lesson.final
-	t.Unblock(p)
-}
-
 // site returns the site of a target that has a report now.
 func (t *Table) site(target string, now time.Time) *site {
 	s := t.sites[target]
