@@ -58,8 +58,8 @@ func (c *commandRun) withLogin(e child.Environment, port *gateway.Port, direct d
 		proxy.User = url.UserPassword(cmp.Or(user, "proxyfleet"), "none")
 	case user != "":
 		proxy.User = url.UserPassword(user, "none") // some clients send no login without a password
-		port.User = user                            // browsers send none at all
 	}
+	port.DefaultUser = user // browsers send no login at all, and other clients may send one of their own
 	return e.WithProxy(&proxy, direct)
 }
 

@@ -48,7 +48,8 @@ func (f *gatewayFlags) addFlags(flags *pflag.FlagSet, prefix, listenDefault stri
 	flags.StringVar(&f.reuse, prefix+"reuse", "",
 		"choose `WHICH` proxies reuse connections: all, addresses (only proxies listed by IP address, and never for POSTs) or off "+
 			"(default: proxies with a static exit IP, and any proxy in a sticky session)")
-	cli.DurationVar(flags, &f.timeout, prefix+"timeout", gateway.DefaultTimeout, "timeout per attempt for opening a tunnel or receiving response headers")
+	cli.DurationVar(flags, &f.timeout, prefix+"timeout", 0,
+		"timeout per attempt for opening a tunnel or receiving response headers (default: 30s for a tunnel, and 10m without a retry for a response)")
 	flags.BoolVar(&f.askLogin, prefix+"ask-login", false, "ask for proxy credentials even if no token is configured, and accept any password, so that browsers send their session name")
 	flags.StringVar(&f.accessLog, "access-log", "", "write a JSON access log of the gateway to `FILE`, or - for stdout; SIGHUP reopens it")
 	f.inspect.addFlags(flags, prefix)
@@ -62,7 +63,7 @@ func (f *gatewayFlags) enabled() bool { return f.listens() || len(f.ports) > 0 }
 
 // tuned reports whether a flag is set that only a gateway uses.
 func (f *gatewayFlags) tuned() bool {
-	return len(f.allowed) > 0 || f.maxConnections > 0 || f.reuse != "" || f.timeout != gateway.DefaultTimeout || f.askLogin || f.accessLog != ""
+	return len(f.allowed) > 0 || f.maxConnections > 0 || f.reuse != "" || (f.timeout != 0 && f.timeout != gateway.DefaultTimeout) || f.askLogin || f.accessLog != ""
 }
 
 func (f *gatewayFlags) validate() error {

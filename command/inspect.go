@@ -3,6 +3,7 @@ package command
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 
 	"github.com/spf13/pflag"
@@ -17,7 +18,7 @@ import (
 // inspectFlags are the flags for the HTTPS requests that the gateway sends itself.
 type inspectFlags struct {
 	dashes            string // begins each name, with the prefix
-	hosts             []string
+	hosts, excepted   []string
 	certFile, keyFile string
 	siteCAFile        string
 }
@@ -33,6 +34,8 @@ func (f *inspectFlags) addFlags(flags *pflag.FlagSet, prefix string) {
 	}
 	flags.StringArrayVar(&f.hosts, prefix+"inspect", nil,
 		"use TLS inspection (MITM) to detect blocks and pace HTTPS requests to hosts matching `PATTERN`: a host, *.example.com or *; may be repeated"+inspectDefault)
+	flags.StringArrayVar(&f.excepted, prefix+"no-inspect", nil,
+		"pass HTTPS to hosts matching `PATTERN` through without inspection, so that they see the client's own TLS fingerprint; may be repeated")
 	flags.StringVar(&f.certFile, prefix+"inspect-cert-file", "", "CA certificate `FILE` for TLS inspection"+certDefault)
 	flags.StringVar(&f.keyFile, prefix+"inspect-key-file", "", "private key `FILE` of that CA")
 	flags.StringVar(&f.siteCAFile, prefix+"site-ca-file", "", "trust the root CAs in `FILE`, in addition to the system's, when "+verifier+" sites")
@@ -54,12 +57,14 @@ func (o *runOptions) defaultCA() func() (tls.Certificate, error) {
 
 func (f *inspectFlags) validate(hasGateway, hasDefaultCA bool) error {
 	inspects, hasCA := len(f.hosts) > 0, f.certFile != ""
-	switch _, err := destination.ParseHosts(f.dashes+"inspect", f.hosts); {
+	_, badHosts := destination.ParseHosts(f.dashes+"inspect", f.hosts)
+	_, badExcepted := destination.ParseHosts(f.dashes+"no-inspect", f.excepted)
+	switch err := errors.Join(badHosts, badExcepted); {
 	case err != nil:
 		return cli.Usagef("%v", err)
 	case hasCA != (f.keyFile != ""), hasCA && !inspects:
 		return cli.Usagef("%sinspect-cert-file and %[1]sinspect-key-file go together, and need %[1]sinspect PATTERN", f.dashes)
-	case !hasGateway && (inspects || f.siteCAFile != ""):
+	case !hasGateway && (inspects || len(f.excepted) > 0 || f.siteCAFile != ""):
 		return cli.Usagef("the flags of the gateway need %slisten ADDRESS or %[1]sport", f.dashes)
 	case inspects && !hasCA && !hasDefaultCA:
 		return cli.Usagef("%sinspect needs %[1]sinspect-cert-file and %[1]sinspect-key-file: all gateways of a fleet must have the same CA", f.dashes)
@@ -74,7 +79,8 @@ func (f *inspectFlags) configure(c *gateway.Config, defaultCA func() (tls.Certif
 			return fmt.Errorf("%ssite-ca-file: %w", f.dashes, err)
 		}
 	}
-	if c.Inspect = f.hosts; len(f.hosts) == 0 {
+	c.Inspect, c.NoInspect = f.hosts, f.excepted
+	if len(f.hosts) == 0 {
 		return nil
 	}
 	if f.certFile == "" {

@@ -66,7 +66,7 @@ func (o *runOptions) addFlags(flags *pflag.FlagSet) {
 	}
 	o.addProcessFlags(flags)
 	o.gateway.addFlags(flags, "gateway-", defaultGatewayAddress+" with --proxies, else off")
-	flags.StringVar(&o.user, "gateway-user", "", "set the username in COMMAND's proxy URL to `NAME`, such as session=me for a sticky session, or region=eu to select proxies")
+	flags.StringVar(&o.user, "gateway-user", "", "set the username in COMMAND's proxy URL to `NAME`, such as session=me for a sticky session, or region=eu to select proxies; options in a client's own username win")
 	flags.StringSliceVar(&o.direct, "direct", nil,
 		"let COMMAND bypass the proxies for `HOSTS`, as it does for loopback: names, *.example.com, addresses or 10.1.0.0/16, comma-separated; may be repeated")
 	flags.BoolVar(&o.catchDirect, "catch-direct", false, "proxy COMMAND's connections transparently, even if it ignores https_proxy; Linux only, and COMMAND cannot use sudo")

@@ -16,13 +16,15 @@ import (
 const maxRelayed = 4096
 
 const (
-	kindTunnels = "tunnels" // of the finding that a server has for relayed traffic
-	trustAdvice = "Make the client trust the file in $SSL_CERT_FILE, or run with --gateway-inspect off, which disables block detection for HTTPS."
+	kindTunnels  = "tunnels" // of the finding that a server has for relayed traffic
+	tunnelAdvice = "Close connections more often, because each connection is pinned to one proxy."
+	trustAdvice  = "Make the client trust the file in $SSL_CERT_FILE, or run with --gateway-inspect off, which disables block detection for HTTPS."
 )
 
 // relays knows why traffic of a command is not inspected, and gives advice that works in a run.
 type relays struct {
 	inspect  []string
+	excepted destination.Hosts
 	askLogin bool
 	say      func(format string, args ...any)
 
@@ -32,7 +34,11 @@ type relays struct {
 }
 
 func newRelays(c *gateway.Config, say func(string, ...any)) *relays {
-	return &relays{inspect: c.Inspect, askLogin: c.AskLogin || c.Tokens != nil, say: say, obstacles: map[string]gateway.Obstacle{}, said: map[gateway.ObstacleKind]bool{}}
+	excepted, _ := destination.ParseHosts("", c.NoInspect)
+	return &relays{
+		inspect: c.Inspect, excepted: excepted, askLogin: c.AskLogin || c.Tokens != nil, say: say,
+		obstacles: map[string]gateway.Obstacle{}, said: map[gateway.ObstacleKind]bool{},
+	}
 }
 
 // note keeps an obstacle, and warns of the first one of each kind that costs a request.
@@ -95,15 +101,27 @@ func (r *relays) finding(target string) traffic.Finding {
 	case o.Kind == gateway.ObstacleCA:
 		f.Evidence, f.Remedy = "The client has rejected the CA of this run.", trustAdvice
 	case len(r.inspect) == 0:
-		f.Evidence, f.Remedy = "Inspection is off.", "Remove --gateway-inspect off, so that the fleet can detect blocks and rotate proxies on each request."
+		f.Evidence, f.Remedy = "Inspection is off, so the fleet cannot detect blocks.", tunnelAdvice
+	case r.isExcepted(target):
+		f.Evidence, f.Remedy = "--gateway-no-inspect exempts this site, so the fleet cannot detect blocks.", tunnelAdvice
 	case o.Kind != gateway.ObstacleProtocol && !hosts.Has("*."+target):
 		f.Evidence, f.Remedy = "--gateway-inspect does not include this site.", "Add this site, so that the fleet can detect blocks and rotate proxies on each request."
 		f.Flag = inspectFlag(target)
 	default:
 		f.Evidence = "It cannot be inspected: " + cmp.Or(o.Reason, "the tunnels carry no HTTPS that the gateway can answer") + "."
-		f.Remedy = "Close connections more often, because each connection is pinned to one proxy."
+		f.Remedy = tunnelAdvice
 	}
 	return f
+}
+
+// isExcepted reports whether --gateway-no-inspect names any host of a target.
+func (r *relays) isExcepted(target string) bool {
+	for pattern := range r.excepted {
+		if strings.HasSuffix("."+pattern, "."+target) {
+			return true
+		}
+	}
+	return r.excepted.Has(target)
 }
 
 // inspectFlag returns the flag that inspects the hosts of a target, or "" for a target that a client has named.

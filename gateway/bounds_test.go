@@ -61,7 +61,7 @@ func TestSiteMaySendLittleAhead(t *testing.T) {
 			}
 		}
 	})
-	io.WriteString(f.secure(), head("", "GET "+shop))
+	go f.client(2, "").Get(shop)
 	f.equal("window of a stream", <-windows, 256<<10)
 }
 

@@ -35,9 +35,10 @@ const (
 const idlePerClient = 2
 
 const (
-	retries        = 3                // of a tunnel or request, each through another proxy
-	connectTimeout = 10 * time.Second // for the TCP connection to a proxy
-	expectTimeout  = time.Second      // for the site's answer to Expect, after which the body is sent
+	retries         = 3                // of a tunnel or request, each through another proxy
+	connectTimeout  = 10 * time.Second // for the TCP connection to a proxy
+	responseTimeout = 10 * time.Minute // for the header of a response, unless Config.Timeout is set
+	expectTimeout   = time.Second      // for the site's answer to Expect, after which the body is sent
 )
 
 // Config configures a [Gateway].
@@ -60,7 +61,8 @@ type Config struct {
 	// MaxConnections limits the connections of clients; further ones wait. Each takes two file descriptors, and up to six during
 	// a large transfer. Each inspected request of HTTP/2 beyond the first of its connection counts as one. Defaults to [DefaultMaxConnections].
 	MaxConnections int
-	// Timeout is how long each proxy may take to open a tunnel or to begin a response. Defaults to [DefaultTimeout].
+	// Timeout is how long each proxy may take to open a tunnel or to begin a response. Defaults to [DefaultTimeout] for a tunnel. A
+	// response may then take ten minutes, and the request is not sent again after that.
 	Timeout time.Duration
 	// Drain is how long tunnels and requests may continue after the context of [Gateway.Run] has ended. Defaults to 0.
 	Drain time.Duration
@@ -71,6 +73,8 @@ type Config struct {
 	// Inspect lists the hosts for which the gateway ends TLS, and treats each request like a plain one: names, suffixes such as
 	// *.example.com, which includes example.com, or *. Defaults to none.
 	Inspect []string
+	// NoInspect exempts hosts from Inspect, and has the same patterns. Defaults to none.
+	NoInspect []string
 	// RelayBrowsers exempts a tunnel from Inspect if its ClientHello has GREASE values. Browsers and their imitations send those, and
 	// depend on the site seeing their own handshake. It does not exempt a host that Inspect names beside *. Defaults to false.
 	RelayBrowsers bool
@@ -103,13 +107,14 @@ type Port struct {
 	Listener net.Listener
 	// User is the user name of all clients of this port, which then need no token. Defaults to the login of each client.
 	User string
+	// DefaultUser is a user name whose parts hold where that of a client does not set them. Defaults to none.
+	DefaultUser string
 	// AnyHost permits an address beyond loopback although clients need no token. Defaults to false.
 	AnyHost bool
 }
 
 func (c Config) withDefaults() Config {
 	c.MaxConnections = cmp.Or(c.MaxConnections, DefaultMaxConnections)
-	c.Timeout = cmp.Or(c.Timeout, DefaultTimeout)
 	if c.DialContext == nil {
 		c.DialContext = (&net.Dialer{KeepAlive: -1}).DialContext // the idle limit ends dead connections
 	}
@@ -155,13 +160,15 @@ func (p Port) validate(hasTokens bool) error {
 	if a, ok := p.Listener.Addr().(*net.TCPAddr); ok && !a.IP.IsLoopback() && !needsToken && !p.AnyHost {
 		return fmt.Errorf("%v lets other machines in without a token: listen on loopback, or set AnyHost", a)
 	}
-	return ValidateUser(p.User)
+	return errors.Join(ValidateUser(p.User), ValidateUser(p.DefaultUser))
 }
 
 // routing returns the configuration of the request path. It buffers no response, which may be an endless stream.
 func (c Config) routing() route.Config {
+	dialTimeout, headerTimeout := cmp.Or(c.Timeout, DefaultTimeout), cmp.Or(c.Timeout, responseTimeout)
 	return route.Config{
-		Store: c.Store, Gateway: true, Retries: retries, DialTimeout: c.Timeout, Timeout: forward.IdleTimeout,
+		Store: c.Store, Gateway: true, Retries: retries, Patient: c.Timeout == 0,
+		DialTimeout: dialTimeout, Timeout: forward.IdleTimeout, HeaderTimeout: max(headerTimeout, forward.IdleTimeout),
 		ProxyTLS: &tls.Config{RootCAs: c.ProxyRoots}, Reuse: route.Reuse(c.Reuse), MaxIdle: idlePerClient * c.MaxConnections, Logger: c.Logger,
 		Base: &http.Transport{
 			DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
@@ -171,11 +178,11 @@ func (c Config) routing() route.Config {
 			},
 			TLSClientConfig:        &tls.Config{RootCAs: c.SiteRoots, CipherSuites: siteCiphers(), Renegotiation: tls.RenegotiateFreelyAsClient},
 			HTTP2:                  &http.HTTP2Config{MaxReceiveBufferPerStream: downloadWindow, MaxReadFrameSize: maxFrame},
-			TLSHandshakeTimeout:    c.Timeout,
+			TLSHandshakeTimeout:    dialTimeout,
 			ForceAttemptHTTP2:      true,
 			DisableCompression:     true,
 			ExpectContinueTimeout:  expectTimeout,
-			ResponseHeaderTimeout:  c.Timeout,
+			ResponseHeaderTimeout:  headerTimeout,
 			MaxResponseHeaderBytes: 1 << 20,
 		},
 	}

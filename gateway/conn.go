@@ -72,10 +72,11 @@ func readHead[T any](p *peer, parse func(*bufio.Reader) (T, error)) (T, error) {
 // client is the connection of a client. It occupies a slot of the gateway until it is closed or dismissed.
 type client struct {
 	peer
-	address   string      // its IP address
-	portUser  string      // the user name of its port, or ""
+	address   string // its IP address
+	port      *Port
 	control   *user       // its login, if it is a tunnel to controlHost
 	inspected *inspection // set if its TLS ends here
+	exempted  *inspection // set if its TLS is relayed because of an exemption
 	goAway    func()      // set in HTTP/2: ends the connection after the requests in progress
 	gateway   *Gateway
 	unwatch   func() bool // after it, the end of the gateway does not close the connection
@@ -88,11 +89,11 @@ type client struct {
 	closed bool
 }
 
-func (g *Gateway) newClient(conn net.Conn, portUser string) *client {
+func (g *Gateway) newClient(conn net.Conn, port *Port) *client {
 	g.clients.Add(1)
 	g.cfg.Recorder.ConnectionsChanged(1)
 	unwatch := context.AfterFunc(g.ctx, func() { _ = conn.Close() })
-	return &client{peer: peer{Conn: conn}, address: ipOf(conn), portUser: portUser, gateway: g, unwatch: unwatch}
+	return &client{peer: peer{Conn: conn}, address: ipOf(conn), port: port, gateway: g, unwatch: unwatch}
 }
 
 // multiplexed reports whether the gateway speaks HTTP/2 with the client.

@@ -21,7 +21,7 @@
 // # Plain requests
 //
 // Path and query arrive byte for byte. The site answers Expect, and its early answer reaches the client. An upstream Proxy-Status is
-// kept, with the gateway's member last. Hop-by-hop headers are dropped. Only tunnels keep the order and spelling of headers.
+// kept, with the gateway's member last. Hop-by-hop headers are dropped. The others keep their spelling, but not their order.
 //
 //   - A client of HTTP/1.0 gets no 1xx response.
 //   - A client that closes its direction within a second of its request is served. A later close, or a reset, cancels the request.
@@ -41,8 +41,8 @@
 //
 // # Inspection
 //
-// CONNECT succeeds without a lease, so the gateway's own errors arrive as responses inside TLS. Client and site each choose their
-// version of HTTP.
+// CONNECT succeeds without a lease, so the gateway's own errors arrive as responses inside TLS. A client of HTTP/1.1 gets that version
+// to the site, and for any other the site chooses.
 //
 //   - A site that demands HTTP/1.1, or breaks the rules of HTTP/2, gets HTTP/1.1 for an hour.
 //   - After CONNECT to an address, certificates and target are those of the name in TLS. A pattern must match the address.

@@ -14,6 +14,8 @@ import (
 const (
 	// exemptTime is for how long tunnels are relayed after inspection has failed.
 	exemptTime = 5 * time.Minute
+	// lastingTime takes its place if the cause is known to stay.
+	lastingTime = 24 * time.Hour
 	// trustTime is for how long a used connection shows that its client accepts the CA.
 	trustTime = 24 * time.Hour
 	// warningsPerMinute bounds the warnings about exemptions. Further ones have level debug.
@@ -55,6 +57,7 @@ type exemptions struct {
 	log      *slog.Logger
 	listener func(Obstacle) // replaces the warnings, unless it is nil
 	known    recent.Map[pairing, fitness]
+	trials   trials
 
 	mu       sync.Mutex
 	opening  map[pairing]int // connections that have sent a ClientHello, and may still send their first bytes
@@ -82,6 +85,9 @@ func (e *exemptions) confirm(p pairing) {
 func (e *exemptions) add(p pairing, to fitness) bool {
 	return e.known.Set(p, to, exemptTime, func(f fitness) bool { return f < to })
 }
+
+// extend exempts a pairing for long.
+func (e *exemptions) extend(p pairing) { e.known.Put(p, unfit, lastingTime) }
 
 // level returns the level for another line of the log.
 func (e *exemptions) level() slog.Level {

@@ -335,9 +335,13 @@ func TestSiteThatWantsHTTP1(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			eachVersion(t, "", func(v visitor) {
 				v.rawSite(c.site)
+				connections := c.connections
+				if v.major == 1 { // the site is not offered HTTP/2
+					connections = 1
+				}
 				for further := range 2 {
 					v.equal("page", v.read(v.Do(must(http.NewRequest(c.method, shop, strings.NewReader(c.body))))).body, "HTTP/1.1 "+c.body)
-					v.equal("connections", strings.Count(v.seen.String(), "CONNECT"), c.connections+further)
+					v.equal("connections", strings.Count(v.seen.String(), "CONNECT"), connections+further)
 					v.equal("leases", strings.Count(v.store.grants.String(), "shop.test"), 1+further)
 				}
 				v.equal("reports", &v.store.reports, "")

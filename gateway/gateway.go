@@ -134,7 +134,7 @@ func (g *Gateway) accept(ctx context.Context, p Port) error {
 		conn, err := p.Listener.Accept()
 		switch {
 		case err == nil && g.takeSlot(ctx):
-			c := g.newClient(conn, p.User)
+			c := g.newClient(conn, &p)
 			g.workers.Go(func() { g.serve(c) })
 		case err == nil:
 			_ = conn.Close()

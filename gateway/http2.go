@@ -65,7 +65,7 @@ func (g *Gateway) serveHTTP2(w http.ResponseWriter, r *http.Request) {
 	defer func() { <-slot }()
 	s := stream{w, http.NewResponseController(w)}
 	if r.ContentLength != 0 {
-		_ = s.control.SetReadDeadline(time.Now().Add(forward.IdleTimeout))
+		forward.LimitBody(w, r)
 	}
 	if err := g.serveInspected(s, r, in); err != nil {
 		g.refuseRequest(s, r, err)

@@ -25,6 +25,7 @@ const helloTimeout = 2 * time.Second
 // inspector has the hosts for which the gateway ends TLS, and their certificates.
 type inspector struct {
 	hosts      destination.Hosts
+	excepted   destination.Hosts
 	singledOut destination.Hosts // those that are named beside *
 	authority  *authority.Authority
 	exempt     exemptions
@@ -37,19 +38,25 @@ func portOf(u user, to address) pairing { return pairing{client: u.name(), addre
 
 func newInspector(c Config) (_ *inspector, err error) {
 	in := &inspector{exempt: exemptions{opening: map[pairing]int{}}}
-	if in.hosts, err = destination.ParseHosts("gateway: Inspect", c.Inspect); len(c.Inspect) == 0 {
-		return in, nil
+	var problem error
+	in.hosts, err = destination.ParseHosts("gateway: Inspect", c.Inspect)
+	in.excepted, problem = destination.ParseHosts("gateway: NoInspect", c.NoInspect)
+	err = errors.Join(err, problem)
+	if len(c.Inspect) == 0 {
+		return in, err
 	}
 	if in.hosts["*"] {
 		in.singledOut = maps.Clone(in.hosts)
 		delete(in.singledOut, "*")
 	}
-	var problem error
 	if in.authority, problem = authority.New(c.CA); problem != nil {
 		err = errors.Join(err, fmt.Errorf("gateway: Inspect needs a CA: %w", problem))
 	}
 	return in, err
 }
+
+// inspects reports whether the patterns select a host.
+func (in *inspector) inspects(host string) bool { return in.hosts.Has(host) && !in.excepted.Has(host) }
 
 // inspect confirms a tunnel without a lease. It passes a client that begins TLS to an HTTP server, and relays any other.
 func (g *Gateway) inspect(c *client, p protocol, u user, to address) {
@@ -78,23 +85,20 @@ func (g *Gateway) decrypt(c *client, u user, to address, opened time.Time) {
 	below := &cork{Conn: greeted, buffers: &g.inspector.buffers}
 	conn := tls.Server(below, &tls.Config{
 		GetConfigForClient: func(hello *tls.ClientHelloInfo) (_ *tls.Config, err error) {
-			in, err = g.admit(hello, u, to)
-			return nil, err
+			in, err = g.admit(c, hello, u, to)
+			if err != nil {
+				return nil, err
+			}
+			return g.inspector.configFor(in), nil
 		},
-		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
-			return g.inspector.authority.Certificate(in.name)
-		},
-		NextProtos: []string{"h2", "http/1.1"},
-
-		CurvePreferences:            []tls.CurveID{tls.X25519, tls.CurveP256, tls.CurveP384}, // ML-KEM would double the cost
-		DynamicRecordSizingDisabled: true,
-		SessionTicketsDisabled:      true, // their key would end with this connection
 	})
 	_ = c.SetDeadline(time.Now().Add(headTimeout))
 	err := conn.HandshakeContext(g.ctx)
 	if err == nil {
-		c.peer, c.inspected, in.cork = peer{Conn: conn}, in, below
-		g.serveDecrypted(c, conn.ConnectionState().NegotiatedProtocol)
+		state := conn.ConnectionState()
+		c.peer, c.inspected = peer{Conn: conn}, in
+		in.cork, in.certified = below, len(state.PeerCertificates) > 0
+		g.serveDecrypted(c, state.NegotiatedProtocol)
 		return
 	}
 	if in != nil {
@@ -114,8 +118,25 @@ func (g *Gateway) decrypt(c *client, u user, to address, opened time.Time) {
 	_ = c.Close()
 }
 
+// configFor returns the settings of TLS towards an inspected client. The gateway asks for a certificate only to learn whether the client
+// has one. It does not ask a browser, which would ask its user.
+func (in *inspector) configFor(of *inspection) *tls.Config {
+	config := &tls.Config{
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return in.authority.Certificate(of.name) },
+		NextProtos:     []string{"h2", "http/1.1"},
+
+		CurvePreferences:            []tls.CurveID{tls.X25519, tls.CurveP256, tls.CurveP384}, // ML-KEM would double the cost
+		DynamicRecordSizingDisabled: true,
+		SessionTicketsDisabled:      true, // their key would end with this connection
+	}
+	if !of.browser {
+		config.ClientAuth = tls.RequestClientCert
+	}
+	return config
+}
+
 // admit returns the inspection that a ClientHello begins, or an error if its tunnel is to be relayed.
-func (g *Gateway) admit(hello *tls.ClientHelloInfo, u user, to address) (*inspection, error) {
+func (g *Gateway) admit(c *client, hello *tls.ClientHelloInfo, u user, to address) (*inspection, error) {
 	to.host = strings.Clone(to.host) // the exemptions must not keep the head of the request
 	if to.port != 443 {
 		g.inspector.secure.Set(portOf(u, to), true, exemptTime, func(bool) bool { return true })
@@ -127,7 +148,10 @@ func (g *Gateway) admit(hello *tls.ClientHelloInfo, u user, to address) (*inspec
 	}
 	in.user.target = cmp.Or(u.target, in.site().domain()) // once for all requests
 	switch listed := g.inspector.hosts.Has(in.name) || net.ParseIP(to.host) != nil; {
-	case !listed, in.isExempt(g.ctx):
+	case !listed, g.inspector.excepted.Has(in.name):
+		return nil, errDeclined
+	case in.isExempt(g.ctx):
+		c.exempted = in
 		return nil, errDeclined
 	case in.browser && g.cfg.RelayBrowsers && !g.inspector.singledOut.Has(in.name):
 		in.tell(ObstacleBrowser, "")

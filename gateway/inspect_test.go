@@ -15,10 +15,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/proxyfleet/fleet/gateway"
 	"github.com/proxyfleet/fleet/internal/network/authority"
+	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
@@ -26,9 +28,10 @@ import (
 // inspecting is a gateway that inspects *.shop.test. The site has a certificate for shop.test only, and speaks HTTP/2.
 type inspecting struct {
 	*fixture
-	ca    tls.Certificate
-	trust *x509.CertPool
-	log   events
+	ca        tls.Certificate
+	trust     *x509.CertPool
+	siteRoots *x509.CertPool
+	log       events
 }
 
 func (e *events) Write(line []byte) (int, error) {
@@ -37,14 +40,27 @@ func (e *events) Write(line []byte) (int, error) {
 }
 
 func inspect(t *testing.T, options ...func(*gateway.Config)) *inspecting {
+	return inspectOn(&fixture{T: t, network: mocknet.Loopback(t)}, options)
+}
+
+// inspectVirtually runs a test in virtual time.
+func inspectVirtually(t *testing.T, test func(*inspecting), options ...func(*gateway.Config)) {
+	synctest.Test(t, func(t *testing.T) {
+		test(inspectOn(&fixture{T: t, pipes: true, network: mocknet.InMemory(t)}, options))
+	})
+}
+
+func inspectOn(plain *fixture, options []func(*gateway.Config)) *inspecting {
+	t := plain.T
 	path := filepath.Join(t.TempDir(), "ca.key")
 	testenv.Check(t, authority.Create(path))
 	f := &inspecting{ca: must(tls.LoadX509KeyPair(path, path)), trust: x509.NewCertPool()}
 	f.trust.AddCert(f.ca.Leaf)
 	site, roots, _ := certificate(t)
-	f.fixture = overTCP(t, append([]func(*gateway.Config){func(c *gateway.Config) {
+	f.siteRoots = roots
+	f.fixture = start(plain, append([]func(*gateway.Config){func(c *gateway.Config) {
 		c.Inspect, c.CA, c.SiteRoots, c.Logger = []string{"*.Shop.test"}, f.ca, roots, slog.New(slog.NewTextHandler(&f.log, nil))
-	}}, options...)...)
+	}}, options...))
 	f.siteTLS, site.NextProtos = site, []string{"h2", "http/1.1"}
 	return f
 }
@@ -66,11 +82,19 @@ func eachVersion(t *testing.T, user string, test func(visitor), options ...func(
 	for _, major := range []int{1, 2} {
 		t.Run(fmt.Sprint("HTTP", major), func(t *testing.T) {
 			f := inspect(t, options...)
-			test(visitor{f, &http.Client{Timeout: poll.Patience, Transport: &http.Transport{
-				Proxy: http.ProxyURL(must(url.Parse(f.url("http", user)))), TLSClientConfig: &tls.Config{RootCAs: f.trust}, ForceAttemptHTTP2: major == 2,
-			}}, major})
+			test(visitor{f, f.client(major, user), major})
 		})
 	}
+}
+
+// client returns an ordinary client of the gateway, which trusts its CA.
+func (f *inspecting) client(major int, user string) *http.Client {
+	transport := &http.Transport{
+		Proxy: http.ProxyURL(must(url.Parse(f.url("http", user)))), DialContext: f.dial,
+		TLSClientConfig: &tls.Config{RootCAs: f.trust}, ForceAttemptHTTP2: major == 2,
+	}
+	f.Cleanup(transport.CloseIdleConnections)
+	return &http.Client{Timeout: poll.Patience, Transport: transport}
 }
 
 func (v visitor) read(resp *http.Response, err error) *conn {
@@ -93,7 +117,7 @@ func TestInspectedRequestsRotateOverReusedConnections(t *testing.T) {
 			pages[v.read(v.Get(shop)).body]++
 			poll.Until(v, "the lease has ended", func() bool { return v.openLeases() == 0 })
 		}
-		v.equal("pages by proxy and version", pages, "map[a2:3 b2:3]")
+		v.equal("pages by proxy and version", pages, fmt.Sprintf("map[a%d:3 b%[1]d:3]", v.major))
 		v.equal("connections", strings.Count(v.seen.String(), "CONNECT"), 2)
 	})
 }

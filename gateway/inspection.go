@@ -13,6 +13,7 @@ import (
 	"github.com/proxyfleet/fleet/internal/network/destination"
 	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/internal/request/route"
+	"github.com/proxyfleet/fleet/traffic"
 )
 
 // inspection is a tunnel whose requests the gateway serves itself.
@@ -22,6 +23,7 @@ type inspection struct {
 	exemptions *exemptions
 	browser    bool
 	choice     bool // the ClientHello offers several protocols
+	certified  bool // the client has presented a certificate
 	http2      bool
 	cork       *cork
 
@@ -36,16 +38,54 @@ func (in *inspection) fail(reason string) {
 	in.exempt(unfit, ObstacleProtocol, reason)
 }
 
+// Unfit implements [route.Inspection].
+func (in *inspection) Unfit(reason string, lasting bool) {
+	in.fail(reason)
+	if lasting {
+		in.exemptions.extend(in.pairing)
+	}
+}
+
+// Ignored implements [route.Inspection]. The exemption is only a trial, so nobody is told of it yet.
+func (in *inspection) Ignored(attempt route.Ignored) bool {
+	begun := in.exemptions.trials.noteIgnored(in.pairing, attempt)
+	if begun {
+		in.failed.Store(true)
+		in.exemptions.add(in.pairing, unfit)
+	}
+	return begun
+}
+
+// noteTunnel applies the result of a tunnel that was relayed because of an exemption.
+func (in *inspection) noteTunnel(proxy string, result traffic.Result) {
+	switch in.exemptions.trials.noteTunnel(in.pairing, proxy, result) {
+	case trialPassed:
+		in.exemptions.extend(in.pairing)
+		in.announce(ObstacleProtocol, "the site turns the TLS fingerprint of the gateway away, and answers that of the client")
+	case trialFailed:
+		in.exemptions.known.Take(in.pairing)
+	case trialOpen:
+	}
+}
+
 // exempt has the next tunnels of the client relayed, unless more is known about it.
 func (in *inspection) exempt(f fitness, kind ObstacleKind, reason string) {
-	if in.exemptions.add(in.pairing, f) && !in.tell(kind, reason) {
+	news := in.exemptions.add(in.pairing, f)
+	if news {
+		in.announce(kind, reason)
+	}
+}
+
+func (in *inspection) announce(kind ObstacleKind, reason string) {
+	told := in.tell(kind, reason)
+	if !told {
 		in.warn(cmp.Or(reason, rejectedCA))
 	}
 }
 
 func (in *inspection) warn(reason string) {
 	in.exemptions.log.Log(context.Background(), in.exemptions.level(), "inspection has failed, so the next tunnels of this client to this host are relayed",
-		"client", in.client, "host", in.site().String(), "reason", reason, "for", exemptTime.String())
+		"client", in.client, "host", in.site().String(), "reason", reason)
 }
 
 // tell passes an obstacle to [Config.OnObstacle], and reports whether that is set.
@@ -113,7 +153,8 @@ func (in *inspection) noteWrite() {
 func adaptToInspection(ctx context.Context, r *route.Request) {
 	if c, _ := ctx.Value(clientKey{}).(*client); c != nil && c.inspected != nil {
 		in := c.inspected
-		if r.Unfit = in.fail; in.name != destination.Canonical(in.to.host) {
+		r.Inspection, r.Certified = in, in.certified
+		if in.name != destination.Canonical(in.to.host) {
 			r.Address = in.to.String()
 		}
 	}

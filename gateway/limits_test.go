@@ -66,15 +66,11 @@ func TestBodiesThatStallEnd(t *testing.T) {
 			silent(w, r)
 		}, func(c *conn) { io.Copy(io.Discard, c) }},
 		"the client stops reading": {head("", get), endless, func(c *conn) { http.ReadResponse(c.in, nil) }},
-		"the upload goes on": {head("", "POST http://shop.test/", "Content-Length: 100000"), func(_ http.ResponseWriter, r *http.Request) {
+		"the client stops sending": {head("", "POST http://shop.test/", "Content-Length: 100000"), func(_ http.ResponseWriter, r *http.Request) {
 			io.Copy(io.Discard, r.Body)
 		}, func(c *conn) {
-			go io.Copy(io.Discard, c)
-			for range time.Tick(time.Second) {
-				if _, err := io.WriteString(c, "x"); err != nil {
-					return
-				}
-			}
+			io.WriteString(c, "x")
+			io.Copy(io.Discard, c)
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -52,13 +52,14 @@ func (g *Gateway) login(c *client, name, password string) (user, error) {
 	if err != nil {
 		return user{}, err
 	}
-	u, err := parseUser(cmp.Or(c.portUser, name))
-	if err == nil && c.portUser == "" && owner.Token.IsZero() {
+	u, err := parseUser(cmp.Or(c.port.User, name))
+	if err == nil && c.port.User == "" && owner.Token.IsZero() {
 		err = u.checkPassword(password)
 	}
 	if err != nil {
 		return user{}, badRequest("%v", err)
 	}
+	u.addDefaults(c.port.DefaultUser)
 	u.owner, u.address = owner, c.address
 	if u.doubtful != "" && g.doubted.due() {
 		g.cfg.Logger.Warn("a part of a user name seems to hold a further one, which has no effect; if one is meant, "+separatorAdvice,
@@ -82,7 +83,7 @@ func (g *Gateway) identify(c *client, name, password string) (auth.Client, error
 		return auth.Client{}, &refusal{status: status, kind: "http_request_denied", text: text}
 	}
 	switch {
-	case c.portUser != "":
+	case c.port.User != "":
 	case g.cfg.hasTokens():
 		owner, ok := auth.Identify(password, g.cfg.Clients, g.cfg.Tokens)
 		if !ok {
@@ -146,6 +147,21 @@ func parseUser(text string) (user, error) {
 		}
 	}
 	return u, nil
+}
+
+// addDefaults adds the parts of a valid user name that the user lacks.
+func (u *user) addDefaults(text string) {
+	if text == "" {
+		return
+	}
+	defaults, _ := parseUser(text)
+	u.session, u.target = cmp.Or(u.session, defaults.session), cmp.Or(u.target, defaults.target)
+	if !u.ownWait {
+		u.wait, u.ownWait = defaults.wait, defaults.ownWait
+	}
+	for name, value := range defaults.selector {
+		_ = u.require(name, value) // it refuses an attribute that the user has
+	}
 }
 
 func invalidPart(part string, err error) error {

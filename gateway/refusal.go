@@ -24,6 +24,9 @@ import (
 // maxReason bounds the text of a refusal, which may quote a proxy.
 const maxReason = 400
 
+// timeoutHint ends the text of a timeout.
+const timeoutHint = " (--gateway-timeout sets this limit, or --timeout of a separate gateway)"
+
 // refusal is an answer of the gateway itself, in place of a tunnel or a response.
 type refusal struct {
 	status     int
@@ -114,6 +117,7 @@ func proxyFailure(e *route.Error) *refusal {
 	}
 	if route.TimedOut(e) {
 		r.status, r.kind = http.StatusGatewayTimeout, "connection_timeout"
+		r.text = fmt.Sprintf("%.*s%s", maxReason-len(timeoutHint), r.text, timeoutHint)
 	}
 	return r
 }

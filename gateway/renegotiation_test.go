@@ -44,7 +44,7 @@ func TestSiteThatRenegotiatesIsRelayed(t *testing.T) {
 func TestOnlyRefusedRecordsAfterTheHandshakeLeadToATunnel(t *testing.T) {
 	const changeCipherSpec, data = 20, 23
 	for kind, relayed := range map[byte]bool{changeCipherSpec: true, data: false} { // the data fails its authentication
-		for _, protocol := range []string{"http/1.1", "h2"} {
+		for major, protocol := range map[int]string{1: "http/1.1", 2: "h2"} {
 			f := inspect(t)
 			f.siteTLS.NextProtos = []string{protocol}
 			f.rawSite(func(c *tls.Conn) {
@@ -55,7 +55,7 @@ func TestOnlyRefusedRecordsAfterTheHandshakeLeadToATunnel(t *testing.T) {
 				}
 				c.NetConn().Write(append([]byte{kind, 3, 3, 0, 32}, make([]byte, 32)...))
 			})
-			f.equal("status", f.secure().send(head("", "GET "+shop)).resp.StatusCode, 502)
+			f.equal("status", must(f.client(major, "").Get(shop)).StatusCode, 502)
 			f.equal(fmt.Sprintf("relayed after a record of type %d in %s", kind, protocol), f.relays("shop.test:443"), relayed)
 		}
 	}

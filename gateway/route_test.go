@@ -98,7 +98,8 @@ func TestFourAttempts(t *testing.T) {
 		for name := range strings.FieldsSeq("a b c d e") {
 			f.proxy(name, silent)
 		}
-		f.equal("time", took(func() { f.equal("answer", f.ask("", request), "504 d") }), 4*gateway.DefaultTimeout)
+		last := map[string]time.Duration{connect: gateway.DefaultTimeout, get: 10 * time.Minute}[request] // the site may be slow
+		f.equal("time", took(func() { f.equal("answer", f.ask("", request), "504 d") }), 3*gateway.DefaultTimeout+last)
 		f.equal("reports", &f.store.reports, "")
 	})
 }

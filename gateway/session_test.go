@@ -63,3 +63,13 @@ func TestTunnelOfAMovedSessionCarriesNoFurtherRequest(t *testing.T) {
 		f.equal("answer", tunnel.rest(), "")
 	})
 }
+
+func TestDefaultUserIsMergedWithTheClients(t *testing.T) {
+	virtual(t, func(f *fixture) {
+		f.working("a", "b", "c")
+		for user, want := range map[string]string{"": "b", "session=me": "b", "name=c": "c"} {
+			f.equal("proxy of "+user, f.ask(user, get).body, want)
+		}
+		f.equal("lease of a session", f.ask("session=me", get).leaseID(), f.ask("session=me", get).leaseID())
+	}, func(c *gateway.Config) { c.Ports[0].DefaultUser = "name=b" })
+}

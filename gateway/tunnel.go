@@ -14,7 +14,7 @@ func (g *Gateway) serveTunnel(c *client, p protocol, u user, hostPort string) {
 		c.control = &u
 		_, _ = c.Write(p.opened(lease.Lease{}))
 		g.handoff.pass(c)
-	case g.inspector.hosts.Has(to.host):
+	case g.inspector.inspects(to.host):
 		g.inspect(c, p, u, to)
 	default:
 		g.relay(c, p, u, to)
@@ -37,6 +37,9 @@ func (g *Gateway) tunnel(c *client, p protocol, u user, to address) error {
 		return err
 	}
 	defer g.end(&v)
+	if in := c.exempted; in != nil {
+		v.OnResult(func() { in.noteTunnel(v.Outcome()) })
+	}
 	ctx, stopWatching := c.watch(ctx)
 	t, err := v.Tunnel(ctx, to.String())
 	ended := ctx.Err() != nil

@@ -9,7 +9,8 @@ type Observation struct {
 	Result Result `json:"result"`
 	// Status is that of the response. It is 0 without one, and in a tunnel.
 	Status int `json:"status,omitempty"`
-	// Inspected reports whether the site has seen the TLS handshake of a gateway in place of the client's.
+	// Inspected reports whether the site has seen the TLS handshake of a gateway in place of the client's. It is not
+	// set for a success that bot protections grant any client, such as robots.txt.
 	Inspected bool `json:"inspected,omitempty"`
 	// Credentials reports whether the request had a cookie or a key, and Session whether it had a session.
 	Credentials bool `json:"credentials,omitempty"`
@@ -33,4 +34,6 @@ type Suspect struct {
 	Text string `json:"text,omitempty"`
 	// Redirect is the path to which the answer redirects, if it does.
 	Redirect string `json:"redirect,omitempty"`
+	// OfProxy reports whether many different sites have given it through this proxy, and other answers through other proxies.
+	OfProxy bool `json:"ofProxy,omitempty"`
 }

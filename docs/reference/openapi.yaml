@@ -1526,10 +1526,10 @@ components:
           description: '`credentials` reports whether the request had a cookie or a key, and `session` whether it had a session.'
           type: boolean
         inspected:
-          description: whether the site has seen the TLS handshake of a gateway in place of the client's.
+          description: whether the site has seen the TLS handshake of a gateway in place of the client's. It is not set for a success that bot protections grant any client, such as robots.txt.
           type: boolean
         moved:
-          description: whether the site has last seen a cookie or the Authorization of the request at another address. If the site then redirects to a login, the result is "forbidden".
+          description: whether the site has last seen a cookie, the Authorization or the signed link of the request at another address. If the site then redirects to a login, the result is "forbidden".
           type: boolean
         proxy:
           type: string
@@ -2145,6 +2145,9 @@ components:
       type: object
       required: [status]
       properties:
+        ofProxy:
+          description: whether many different sites have given it through this proxy, and other answers through other proxies.
+          type: boolean
         redirect:
           description: the path to which the answer redirects, if it does.
           type: string

@@ -18,6 +18,8 @@ const (
 	lossShare = 10
 )
 
+const kindClientRefused, kindAllRefused = "client_refused", "all_refused"
+
 // blockPage finds answers that the crawler takes for pages, and the request path suspects.
 func (f *Facts) blockPage() finding {
 	m, s := f.Minute, f.Suspect
@@ -30,6 +32,11 @@ func (f *Facts) blockPage() finding {
 		what, field = "a redirect to "+s.Redirect, "blockedRedirect="+ruleText(s.Redirect)
 	case s.Title != "":
 		what = fmt.Sprintf("the same small page, titled “%s”", s.Title)
+	}
+	if s.OfProxy {
+		return found(traffic.Failing, "proxy_page", names(f.SuspectProxy)+" seems to answer with a page of its own",
+			fmt.Sprintf("Through this proxy, %s and many other sites return %s (status %d). Through other proxies they do not.", f.site(), what, s.Status),
+			"Check the proxy and your account with its vendor, or remove it from the list. Fetch the pages again that it has answered; the access log has them.")
 	}
 	if s.Text != "" {
 		field = "blockedText=" + ruleText(s.Text)
@@ -107,18 +114,18 @@ func (f *Facts) refusedEverywhere() finding {
 	if s.Credentials || s.Status == http.StatusUnauthorized {
 		who, check = "this client or this login", "Check whether the login has expired, or the account is locked or out of quota."
 	}
-	if s.Inspected && s.Status != http.StatusUnauthorized {
-		check += " With TLS inspection the site sees the gateway's TLS fingerprint, which may be the cause: try --gateway-inspect off, or list only other hosts."
+	if s.Inspected && f.Inspected.Served && s.Status != http.StatusUnauthorized { // or else withInspection says more
+		check += " With TLS inspection the site sees the gateway's TLS fingerprint, which may be the cause: try --gateway-no-inspect."
 	}
 	if s.Fresh >= several {
-		return found(traffic.Failing, "client_refused", f.site()+" is refusing "+who,
+		return found(traffic.Failing, kindClientRefused, f.site()+" is refusing "+who,
 			fmt.Sprintf("%s. %d of them never got a successful response, so new addresses are being refused too.", evidence, s.Fresh),
 			"More proxies of this kind would not help. "+check)
 	}
 	if s.Served && s.Status != http.StatusUnauthorized {
 		check = "The site may have banned every proxy: wait for the ban to end, then crawl more slowly. " + check
 	}
-	return found(traffic.Failing, "all_refused", f.site()+" is refusing every request",
+	return found(traffic.Failing, kindAllRefused, f.site()+" is refusing every request",
 		evidence+". Too few new addresses were tried to tell whether it blocks the addresses or "+who+".",
 		check+" Try one request from a new address before you add proxies.")
 }
@@ -149,7 +156,7 @@ func (f *Facts) outage() finding {
 		return finding{} // the finding about bans says so
 	}
 	return found(traffic.Failing, "all_blocked", f.site()+" is blocking all proxies", "It refused "+f.seriesEvidence()+".",
-		"The site is up, but may have banned these addresses, or a quota may be spent. If this recurs, set an interval in the target's rule."+keepsTrying)
+		"The site is up, but may have banned these addresses, or a quota may be spent. If this recurs, set "+f.anInterval()+" in the target's rule."+keepsTrying)
 }
 
 func (f *Facts) seriesIsTelling() bool {

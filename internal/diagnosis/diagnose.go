@@ -37,11 +37,7 @@ func Diagnose(f Facts) traffic.Diagnosis {
 // findings puts causes before their effects, and leaves out what an earlier finding explains or contradicts.
 func (f *Facts) findings() []finding {
 	var all []finding
-	add := func(candidates ...finding) bool {
-		candidates = present(candidates)
-		all = append(all, candidates...)
-		return len(candidates) > 0
-	}
+	add := func(candidates ...finding) bool { return addPresent(&all, candidates) }
 	if f.Healthy == 0 && add(f.waits(false, false)) {
 		return all // nothing else can improve until there is a proxy
 	}
@@ -50,6 +46,12 @@ func (f *Facts) findings() []finding {
 		add(f.banned())
 		return all // the refusals, the waits and the losses are its effects
 	}
+	return f.withInspection(f.withRefusals(all))
+}
+
+// withRefusals adds the findings on refusals and their effects.
+func (f *Facts) withRefusals(all []finding) []finding {
+	add := func(candidates ...finding) bool { return addPresent(&all, candidates) }
 	if add(f.boundLogin(), f.refusedEverywhere()) || f.cutOff() && add(f.unreached()) {
 		add(f.tunnels())
 		return all // advice on paces and on more proxies would be wrong
@@ -73,6 +75,13 @@ func (f *Facts) withLosses(all []finding, explained bool) []finding {
 		all = slices.Insert(all, 0, f.lostPages())
 	}
 	return present(append(all, last...))
+}
+
+// addPresent adds the candidates that are findings, and reports whether there were any.
+func addPresent(all *[]finding, candidates []finding) bool {
+	candidates = present(candidates)
+	*all = append(*all, candidates...)
+	return len(candidates) > 0
 }
 
 func present(all []finding) []finding {

@@ -28,6 +28,10 @@ func limited(v vote) func(*Facts) {
 	}
 }
 
+func inspected(in Inspected) func(*Facts) {
+	return func(f *Facts) { f.Inspected = in }
+}
+
 func unconfirmed(f *Facts) { f.Learned.Confirmed = false }
 
 func stating(q lease.Quota) func(*Facts) {
@@ -120,8 +124,13 @@ func TestDiagnose(t *testing.T) {
 		"quota that hinders no request": {stating(lease.Quota{Limit: 30, Remaining: 4}), "working", ""},
 		"ample quota, and a rule":       {both(stating(lease.Quota{Limit: 5000, Remaining: 4000}), paced, ruled), "slowed wait_paced", "Relax the rule"},
 
-		"fresh addresses": {refusing(Series{Fresh: 12, Status: 403, Inspected: true}), "failing client_refused", "TLS fingerprint"},
-		"locked account":  {both(limited(own), refusing(Series{Served: true, Status: 403, Credentials: true})), "failing all_refused", "account is locked"},
+		"fresh addresses": {both(refusing(Series{Fresh: 12, Status: 403, Inspected: true}), inspected(Inspected{Served: true})), "failing client_refused", "TLS fingerprint"},
+		"no page under inspection": {both(refusing(Series{Fresh: 12, Status: 403, Inspected: true}), inspected(Inspected{Refusals: 30, Addresses: 12})),
+			"failing client_refused", "--gateway-no-inspect '*.shop.test'"},
+		"robots.txt under inspection": {both(held(20), inspected(Inspected{Refusals: 30, Addresses: 12})),
+			"failing inspection_refused requests_unserved", "--gateway-no-inspect '*.shop.test'"},
+		"one address under inspection": {inspected(Inspected{Refusals: 30, Addresses: 1}), "working", ""},
+		"locked account":               {both(limited(own), refusing(Series{Served: true, Status: 403, Credentials: true})), "failing all_refused", "account is locked"},
 		"short block of all": {both(limited(own), refusing(Series{Served: true, Status: 403}), paced),
 			"failing limit_per_address", ""},
 		"bound login":                    {func(f *Facts) { f.Moves = Moves{Denied: 9} }, "failing login_bound_to_address", "session=NAME"},

@@ -31,15 +31,18 @@ type Facts struct {
 	Banned, Unreached []Proxy
 
 	// Learned is what the lease store knows about the limits of the target, and Rule the rule that applies to it. Both may be zero.
-	Learned lease.LearnedPace
-	Rule    lease.Rule
-	Scope   Scope
-	Series  Series
-	Moves   Moves
-	Odd     OddStatus
+	Learned   lease.LearnedPace
+	Rule      lease.Rule
+	Scope     Scope
+	Series    Series
+	Moves     Moves
+	Odd       OddStatus
+	Inspected Inspected
 	// Suspect is the latest answer that may be a block page, and Status that of the latest answer that was no success.
 	Suspect traffic.Suspect
 	Status  int
+	// SuspectProxy has the proxy of Suspect.
+	SuspectProxy []Proxy
 
 	// Waiting counts the requests that wait now. Obstacles are the latest reasons for which requests have waited or were refused.
 	Waiting   int

@@ -24,6 +24,9 @@ func All(j *Journal, store *lease.Memory) []traffic.Diagnosis {
 			j.label(f.Banned)
 			j.label(f.Odd.Blocked)
 			j.label(f.Unreached)
+			if f.Suspect.OfProxy {
+				j.label(f.SuspectProxy)
+			}
 			all = append(all, Diagnose(*f))
 		})
 		if !intact {

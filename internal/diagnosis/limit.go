@@ -153,7 +153,7 @@ func (f *Facts) banned() finding {
 	}
 	if 2*served > n {
 		one.Evidence += choose(n == 1, " It", " They") + " worked on this site before the ban."
-		one.Remedy = "Set an interval in the target's rule to crawl more slowly: at this rate, new proxies may be banned too." + hintClear
+		one.Remedy = "Set " + f.anInterval() + " in the target's rule to crawl more slowly: at this rate, new proxies may be banned too." + hintClear
 	}
 	return one
 }

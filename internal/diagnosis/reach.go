@@ -33,7 +33,7 @@ func (f *Facts) unreached() finding {
 	if served && !f.fewUnreached() {
 		one.Evidence += " They could reach it earlier."
 		one.Remedy = "A firewall may be dropping addresses that send too many requests. Wait for the block to end, and crawl more slowly: " +
-			choose(f.Tunneling > 0 || f.Learned.Interval == 0, "enable --gateway-inspect so that the fleet can learn the pace, or set", "set") + " an interval in the target's rule."
+			"set " + f.anInterval() + " in the target's rule."
 	}
 	if f.cutOff() {
 		one.state = traffic.Failing
@@ -53,7 +53,7 @@ func (f *Facts) tunnels() finding {
 	one := found(traffic.Unknown, kindTunnels, "The results for "+f.site()+" are unknown",
 		fmt.Sprintf("The traffic passes through encrypted tunnels, so the fleet cannot tell refusals from pages. The crawl is using %d of %s.",
 			f.Tunneling, count(max(f.Tunneling, f.Healthy), "proxy", "proxies")),
-		"Enable TLS inspection, so that the fleet sees refusals and rotates proxies per request. Clients must trust the certificate from \"proxyfleet ca\".")
+		"Unless the site needs passthrough, enable TLS inspection, so that the fleet sees refusals and rotates proxies per request. Clients must trust the certificate from \"proxyfleet ca\".")
 	if f.Tunneling < f.usable() {
 		one.Remedy += " Or close connections more often: each connection is tied to one proxy."
 	}

@@ -37,16 +37,18 @@ type record struct {
 	minute   [slots]Tally
 	advanced time.Time // selects the current slot
 
-	proxies    map[string]*pair
-	lastAnswer time.Time
-	series     [witnesses]Series
-	number     [witnesses]int // of the series, to count each proxy once
-	scope      scope
-	moves      Moves
-	movedAt    time.Time
-	suspect    traffic.Suspect
-	status     int
-	oddAt      time.Time // of the latest odd status
+	proxies      map[string]*pair
+	lastAnswer   time.Time
+	series       [witnesses]Series
+	number       [witnesses]int // of the series, to count each proxy once
+	scope        scope
+	inspected    Inspected
+	moves        Moves
+	movedAt      time.Time
+	suspect      traffic.Suspect
+	suspectProxy string
+	status       int
+	oddAt        time.Time // of the latest odd status
 
 	waiting    int
 	obstacles  []lease.NoMatch
@@ -56,14 +58,15 @@ type record struct {
 
 // pair is the recent past of a proxy at the target.
 type pair struct {
-	used, tunneled time.Time
-	inTunnel       bool // its latest success was
-	reached        bool
-	erring         bool // its latest failure was an error of the site, which it has thus reached
-	detected       bool // its latest reported refusal was, so that a short cooldown is a rest
-	served         [witnesses]bool
-	refusedIn      [witnesses]int // the number of the last series with it, plus one
-	statuses       statusCount
+	used, tunneled   time.Time
+	inTunnel         bool // its latest success was
+	reached          bool
+	erring           bool // its latest failure was an error of the site, which it has thus reached
+	detected         bool // its latest reported refusal was, so that a short cooldown is a rest
+	served           [witnesses]bool
+	refusedIn        [witnesses]int // the number of the last series with it, plus one
+	statuses         statusCount
+	refusedInspected bool // it counts in Inspected.Addresses
 
 	failures     int64 // attempts in a row that have not got through
 	since, until time.Time
@@ -169,12 +172,14 @@ func (r *record) observe(o traffic.Observation, now time.Time) {
 	r.answered(p, now)
 	r.observeMove(o, now)
 	r.observeStatus(p, o, now)
+	r.inspected.add(p, o)
 	failed := o.Result == traffic.SiteError || o.Result == traffic.Failed
 	p.erring = p.erring || o.Result == traffic.SiteError || o.Status == http.StatusServiceUnavailable
 	switch {
 	case accepted(o):
 		if r.accept(observed, p); o.Suspect != (traffic.Suspect{}) {
-			t.Suspected, r.suspect = t.Suspected+o.Count, o.Suspect
+			t.Suspected += o.Count
+			r.suspect, r.suspectProxy = o.Suspect, o.Proxy
 		}
 		return
 	case failed:
@@ -238,7 +243,7 @@ func (r *record) facts(now time.Time) *Facts {
 	r.advance(now)
 	f := &Facts{
 		Target: r.target, Now: now, LastAnswer: r.lastAnswer, Series: r.series[observed], Scope: r.scope.evidence(now),
-		Suspect: r.suspect, Status: r.status, Odd: r.oddStatus(now), Waiting: r.waiting,
+		Suspect: r.suspect, Status: r.status, Odd: r.oddStatus(now), Waiting: r.waiting, Inspected: r.inspected, SuspectProxy: []Proxy{{Name: r.suspectProxy}},
 		Span: min(now.Sub(r.began), (slots-1)*slotLength+time.Duration(now.UnixNano()%int64(slotLength))),
 	}
 	for _, t := range r.minute {

@@ -33,6 +33,11 @@ func (f *Facts) withRule(one finding, field string) finding {
 	return one
 }
 
+// anInterval names the interval that the rule of the target should get.
+func (f *Facts) anInterval() string {
+	return choose(f.Rule.Interval > 0, "a longer interval", "an interval")
+}
+
 // shellWord quotes a text for a POSIX shell, unless it needs no quotes.
 func shellWord(text string) string {
 	special := func(r rune) bool {

@@ -15,11 +15,8 @@ import (
 	"github.com/proxyfleet/fleet/traffic"
 )
 
-// maxSites is the number of sites that have a row of their own, and maxFindings that of the findings below the table.
-const maxSites, maxFindings = 10, 4
-
-// kindTunnels is the kind of the finding about relayed traffic.
-const kindTunnels = "tunnels"
+// maxSites is the number of sites that have a row of their own.
+const maxSites = 10
 
 // Crawl is what a fleet knows of its targets.
 type Crawl struct {
@@ -87,27 +84,6 @@ func (c Crawl) printLimits(w io.Writer) {
 	}
 	fmt.Fprintln(w)
 	printTable(w, names, []cells{used, allowed})
-}
-
-// printFindings prints those about tunnels last and in any case, because they explain the question marks of the table. Sites with
-// the same remedy share one.
-func (c Crawl) printFindings(w io.Writer) {
-	var all, tunnels []traffic.Finding
-	for _, d := range c.Diagnoses {
-		for _, f := range d.Findings {
-			if f.Kind != kindTunnels {
-				all = append(all, f)
-			} else if !slices.ContainsFunc(tunnels, func(known traffic.Finding) bool { return known.Remedy == f.Remedy }) {
-				tunnels = append(tunnels, f)
-			}
-		}
-	}
-	for _, f := range slices.Concat(all[:min(len(all), maxFindings)], tunnels) {
-		cli.PrintFinding(w, diagnosis.AfterShutdown(f))
-	}
-	if more := len(all) - maxFindings; more > 0 {
-		fmt.Fprintf(w, "\nFindings that are left out: %d\n", more)
-	}
 }
 
 // seen returns a count that leaves out what has happened inside the tunnels of a site.

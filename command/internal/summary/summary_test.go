@@ -161,3 +161,21 @@ func TestProgress(t *testing.T) {
 		}
 	}
 }
+
+func TestBroadCrawlHasTotalsByCause(t *testing.T) {
+	var c Crawl
+	for i := range 193 {
+		name, kind := fmt.Sprintf("site%03d.test", i), "unreached"
+		if i >= 190 {
+			kind = "all_refused"
+		}
+		c.Targets = append(c.Targets, traffic.Row{Name: name, Total: traffic.Counts{Requests: 1}})
+		c.Diagnoses = append(c.Diagnoses, traffic.Diagnosis{Target: name, Findings: []traffic.Finding{{Kind: kind, Cause: name + " fails"}}})
+	}
+	got := printed(c)
+	for _, row := range []string{`unreached +190 +site000`, `all_refused +3 +site190`, `site190.test fails`} {
+		if !regexp.MustCompile(row).MatchString(got) {
+			t.Errorf("%s is missing in:\n%s", row, got)
+		}
+	}
+}

@@ -23,9 +23,11 @@ token:
 tls:
   secretName: ""
 
-# The hosts whose HTTPS the gateway inspects, such as "*.example.com", and the Secret of type kubernetes.io/tls with the CA for that.
+# The hosts whose HTTPS the gateway inspects, such as "*.example.com", those of them that it does not, and the Secret of type
+# kubernetes.io/tls with the CA.
 inspect:
   hosts: []
+  exceptHosts: []
   secretName: proxyfleet-ca
 
 # Gateways as a separate Deployment, behind the Service RELEASE-gateway. They share image, tls, inspect and the clients' tokens with

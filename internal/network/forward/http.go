@@ -98,7 +98,10 @@ func rewriteRequest(r *httputil.ProxyRequest) {
 	} else {
 		r.Out.Header.Del("Expect")
 	}
-	r.Out.Header.Del("Te")
+	r.Out.Trailer = r.In.Trailer                  // a copy would miss the values, which follow the body
+	if !strings.HasPrefix(r.In.RequestURI, "/") { // or else the client has meant it for the site
+		r.Out.Header.Del("Te")
+	}
 	// HTTP/1.0 has no status 101, and h2c needs headers that are for the next peer alone.
 	if !r.In.ProtoAtLeast(1, 1) || strings.EqualFold(r.Out.Header.Get("Upgrade"), "h2c") {
 		r.Out.Header.Del("Upgrade")

@@ -64,6 +64,7 @@ type clientConn struct {
 
 	mu         sync.Mutex
 	line       requestLine
+	speller    speller
 	halfClosed bool
 	served     bool // the handler has returned, and the server discards the rest of the body
 }
@@ -72,6 +73,7 @@ func (c *clientConn) awaitRequest() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.line, c.served = requestLine{}, false
+	c.speller.restart()
 }
 
 // serve calls h with the request as the client sent it, and with a context that outlasts a half-close.
@@ -85,9 +87,9 @@ func (c *clientConn) serve(h http.Handler, w http.ResponseWriter, r *http.Reques
 			cancel()
 		}
 	})()
-	r = r.WithContext(ctx) //nolint:contextcheck // see base
 
 	c.mu.Lock()
+	r = r.WithContext(c.speller.into(ctx)) //nolint:contextcheck // see base
 	ok := c.line.restore(r)
 	c.mu.Unlock()
 	if ok {
@@ -106,6 +108,7 @@ func (c *clientConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.speller.read(p[:n])
 	c.line.mask(p[:n])
 	if errors.Is(err, io.EOF) && time.Since(began) < halfCloseWindow { // the server starts a read at the end of each request
 		c.halfClosed = true

@@ -42,6 +42,7 @@ const (
 type Watch struct {
 	mu           sync.Mutex
 	targets      map[string]*target
+	runs         proxyRuns
 	second       time.Time // of the counts
 	looks, large int
 }
@@ -90,6 +91,13 @@ func (w *Watch) Add(r Request, l Look) traffic.Suspect {
 	followed := LookAtRedirect(0, r.URL).fingerprint
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if w.runs == nil {
+		w.runs = proxyRuns{}
+	}
+	l.suspect.OfProxy = w.runs.add(a.proxy, digest(r.Target), l.fingerprint, a.at)
+	if l.suspect.OfProxy {
+		return l.suspect
+	}
 	t := w.target(r.Target)
 	if len(t.urlsWith(followed)) > 1 { // the client follows a redirect that is counted already
 		if l.login {

@@ -147,6 +147,32 @@ func TestALoginThatOnlyOneAddressGetsIsSuspected(t *testing.T) {
 	}
 }
 
+func TestAProxyWithAPageOfItsOwnIsFoundInABroadCrawl(t *testing.T) {
+	for name, test := range map[string]struct {
+		isOdd func(proxy int) bool
+		want  bool
+	}{
+		"one proxy":      {func(proxy int) bool { return proxy == 0 }, true},
+		"parked domains": {func(int) bool { return true }, false},
+	} {
+		var w Watch
+		found := map[int]bool{}
+		for i := range 200 {
+			host, proxy := fmt.Sprintf("site%d.test", i), i%4
+			look := pageOf("<title>" + host + "</title>Welcome to " + strings.Repeat("our site ", i))
+			if test.isOdd(proxy) {
+				look = pageOf("<title>Account suspended</title>Please pay your bill.")
+			}
+			if w.Add(Request{Target: host, Proxy: fmt.Sprint(proxy), URL: &url.URL{Host: host, Path: "/"}}, look).OfProxy {
+				found[proxy] = true
+			}
+		}
+		if found[0] != test.want || len(found) > 1 {
+			t.Errorf("%s: found %v", name, found)
+		}
+	}
+}
+
 func TestWatchIsBounded(t *testing.T) {
 	var w Watch
 	for i := range 4 * maxTargets {

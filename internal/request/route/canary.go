@@ -57,7 +57,7 @@ func (c *canary) send(ctx context.Context, refused *attempt, kind blame.Canary) 
 
 	request := *c.request
 	request.http, request.isCanary = canaryRequest(c.request.http, kind), true
-	request.Unfit, request.sharesLease = nil, false
+	request.Inspection, request.sharesLease = nil, false
 	a := &attempt{proxy: refused.proxy, lease: refused.lease, began: refused.began, mayResend: true}
 	a.flow.Key = refused.flow.Key
 	a.released.Store(true) // the lease is that of the refused attempt
@@ -90,5 +90,5 @@ func canaryRequest(refused *http.Request, kind blame.Canary) *http.Request {
 			header[name] = values
 		}
 	}
-	return &http.Request{Method: http.MethodGet, URL: to, Host: refused.Host, Header: header}
+	return &http.Request{Method: http.MethodGet, URL: to, Host: refused.Host, ProtoMajor: refused.ProtoMajor, Header: header}
 }

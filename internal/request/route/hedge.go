@@ -57,7 +57,10 @@ func (h *hedge) start(x *transfer, body io.ReadCloser, lateAfter time.Duration) 
 	patience := h.patience(x, lateAfter)
 	h.leaveBehind(x)
 	x.gate.permits = h.permits(x.request, x.attempt.repeat)
-	x.send(body, patience > 0 || len(h.late) > 0)
+	x.send(body, patience > 0 || len(h.late) > 0 || x.doubtAfter() > 0)
+	if patience == 0 {
+		patience = x.doubtAfter()
+	}
 	return h.first(x, patience)
 }
 

@@ -1,6 +1,7 @@
 package route
 
 import (
+	"errors"
 	"net/http"
 	"net/url"
 	"time"
@@ -87,8 +88,8 @@ func (p *reply) accept(resp *http.Response) *Error {
 func (p *reply) describe(e *Error) {
 	e.Proxy, e.Target = p.attempt.proxy, p.origin.Target
 	e.Attempts = p.number
-	if e.NeedsTunnel() && p.origin.Unfit != nil {
-		p.origin.Unfit(e.Doing)
+	if e.NeedsTunnel() && p.origin.Inspection != nil {
+		p.origin.Inspection.Unfit(e.Doing, errors.Is(e, upstream.ErrCertificateWanted))
 	}
 }
 

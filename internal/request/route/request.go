@@ -23,8 +23,9 @@ type Request struct {
 	Patient bool
 	// Address is the host and port that proxies are asked for, if that is not the host of an https URL.
 	Address string
-	// Unfit, if set, is told why the site may work only in a tunnel.
-	Unfit func(reason string)
+	// Inspection is set if a gateway has ended the TLS of the client. Certified reports whether that has presented a certificate.
+	Inspection Inspection
+	Certified  bool
 
 	// The route adds these to its copy, which its parts read. Nothing changes after the first attempt has begun.
 	sessionKey  string        // empty without a session
@@ -34,6 +35,24 @@ type Request struct {
 	credentials bool   // it has a key or a cookie
 	signature   string // of its URL, unless it has none or a session
 	isCanary    bool   // no client has made it
+}
+
+// Inspection learns whether a site may work only in a tunnel. Its methods are called concurrently.
+type Inspection interface {
+	// Unfit is told why it does. lasting reports whether the cause is known to stay.
+	Unfit(reason string, lasting bool)
+	// Ignored is told of an attempt that the site has ended or ignored, after the proxy had opened a tunnel. It reports whether the
+	// client should try a tunnel of its own, so that the route makes no further attempt.
+	Ignored(Ignored) bool
+}
+
+// Ignored describes an attempt for [Inspection].
+type Ignored struct {
+	Proxy string
+	// Silent reports whether it has waited for long.
+	Silent bool
+	// MayFallBack reports whether a fallback proxy may yet get through.
+	MayFallBack bool
 }
 
 // sessionKey identifies a session by name and selector, so that a client never gets a proxy that it has not selected.

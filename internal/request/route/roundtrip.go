@@ -72,12 +72,11 @@ func (t *roundTrip) send(ctx context.Context, a *attempt) (*attempt, classify.Re
 	t.unsent = nil
 	first := t.hedge.start(x, body, lateAfter)
 	if first == nil {
-		hedged := t.hedgeAfter(x)
-		if hedged {
-			t.unsent = body // a hedged request has none to read
-			return a, a.result
-		}
-		first = t.hedge.first(x, 0)
+		first = t.hedgeOrWait(x)
+	}
+	if first == nil {
+		t.unsent = body // a hedged request has none to read
+		return a, a.result
 	}
 	if first != x {
 		t.prefer(first)
@@ -85,6 +84,24 @@ func (t *roundTrip) send(ctx context.Context, a *attempt) (*attempt, classify.Re
 	result := t.receive(first)
 	t.afterResult(first, result, lateAfter)
 	return first.attempt, result
+}
+
+// hedgeOrWait returns nil if another attempt goes on beside a late transfer, and otherwise the transfer whose result is next. One that is
+// stuck in its proxy no longer counts as a copy that the site has.
+func (t *roundTrip) hedgeOrWait(x *transfer) *transfer {
+	hedged := t.hedgeAfter(x)
+	if !hedged && x.doubtAfter() > 0 {
+		first := t.hedge.first(x, x.doubtAfter())
+		if first != nil {
+			return first
+		}
+		x.gate.Failed(true)
+		hedged = t.hedgeAfter(x)
+	}
+	if hedged {
+		return nil
+	}
+	return t.hedge.first(x, 0)
 }
 
 // hedgeAfter lets a late transfer go on beside another attempt, and reports whether it did. A session's site must not see the request

@@ -35,16 +35,19 @@ type Config struct {
 	TTL time.Duration
 	// Retries is how many attempts may follow the first.
 	Retries int
+	// Patient means that HeaderTimeout is longer than clients wait, so that no attempt follows it. A request that a proxy reads
+	// may not have reached the site, and so gets a hedged request after DialTimeout.
+	Patient bool
 	// Buffer is how many bytes of a body are read before the response is classified.
 	Buffer int
 
 	// These are as in [upstream.Config].
-	DialTimeout, Timeout time.Duration
-	Base                 *http.Transport
-	TLSTransport         upstream.TLSTransport
-	ProxyTLS             *tls.Config
-	Reuse                Reuse
-	MaxIdle              int
+	DialTimeout, Timeout, HeaderTimeout time.Duration
+	Base                                *http.Transport
+	TLSTransport                        upstream.TLSTransport
+	ProxyTLS                            *tls.Config
+	Reuse                               Reuse
+	MaxIdle                             int
 
 	// Classify is the caller's own classifier of HTTP attempts, or nil.
 	Classify func(resp *http.Response, body []byte, err error) Verdict
@@ -70,7 +73,7 @@ func (c Config) withDefaults() Config {
 func (c Config) upstream(w *workers.Pool) upstream.Config {
 	return upstream.Config{
 		Base: c.Base, TLSTransport: c.TLSTransport, ProxyTLS: c.ProxyTLS, Reuse: c.Reuse, MaxIdle: c.MaxIdle,
-		DialTimeout: c.DialTimeout, Timeout: c.Timeout, Gateway: c.Gateway, Workers: w,
+		DialTimeout: c.DialTimeout, Timeout: c.Timeout, HeaderTimeout: c.HeaderTimeout, Gateway: c.Gateway, Workers: w,
 		TraceDial: func(ctx context.Context, proxy string) func(bool) {
 			_, end := c.Span(ctx, "dial", proxy)
 			return end

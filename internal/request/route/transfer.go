@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/proxyfleet/fleet/internal/request/blockpage"
 	"github.com/proxyfleet/fleet/internal/request/classify"
@@ -16,6 +17,9 @@ import (
 
 // maxDrained is the size of the largest error page that is read before it is classified.
 const maxDrained = 16 << 10
+
+// ignoredAfter is the silence after which a site is taken to ignore a request. Many clients give up at ten seconds.
+const ignoredAfter = 8 * time.Second
 
 // withheld replaces a body that quotes the login of the proxy.
 const withheld = "proxyfleet withholds this answer, because it quotes the login of the proxy\n"
@@ -33,13 +37,21 @@ type transfer struct {
 
 func (x *transfer) send(body io.ReadCloser, background bool) { x.exchange.Send(body, background) }
 
+// doubtAfter returns the time after which a transfer is taken to be stuck in its proxy, or 0. A tunnel shows that the site is reached.
+func (x *transfer) doubtAfter() time.Duration {
+	if cfg := x.sender.cfg; cfg.Patient && x.rules.Relayed && x.attempt.mayResend && mayOverlap(x.request) {
+		return cfg.DialTimeout
+	}
+	return 0
+}
+
 // receive returns the result of a transfer that is done. attempts is how many the route has made.
 func (x *transfer) receive(attempts int) classify.Result {
 	x.attempt.pending = false
 	x.number = attempts
 	resp, took, err := x.exchange.Response()
 	if err != nil {
-		return x.fail(x.explain(err))
+		return x.failWithoutResponse(x.explain(err))
 	}
 	if e := x.accept(resp); e != nil {
 		return x.fail(e)
@@ -60,6 +72,21 @@ func (x *transfer) explain(err error) *Error { return x.rules.Explain(x.exchange
 
 func (x *transfer) fail(e *Error) classify.Result {
 	return x.sender.classifier.failure(x.reply, e, x.exchange.Sent())
+}
+
+// failWithoutResponse also tells the inspection if the site may dislike the gateway. No further attempt is made if the client should try a
+// tunnel instead, or if the site has had all the time that a request gets.
+func (x *transfer) failWithoutResponse(e *Error) classify.Result {
+	result, a := x.fail(e), x.attempt
+	silent := x.exchange.Waited() >= ignoredAfter && (e.By == Client || TimedOut(e))
+	if in := x.origin.Inspection; in != nil && x.exchange.Stage() >= upstream.Securing && (silent || result.Shed) {
+		stepsAside := in.Ignored(Ignored{Proxy: a.proxy, Silent: silent, MayFallBack: a.lease.HasFallback && !a.lease.Fallback})
+		result.Retry = result.Retry && !stepsAside
+	}
+	if x.sender.cfg.Patient && result.Sent && TimedOut(e) {
+		result.Retry = false
+	}
+	return result
 }
 
 // headSize returns how many bytes of the body are read before the response is classified.

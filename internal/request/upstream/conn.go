@@ -94,7 +94,7 @@ func (c *conn) roundTrip(x *Exchange, req *http.Request) (*http.Response, error)
 	c.mu.Lock()
 	if c.transport == nil {
 		c.line = nil
-		c.transport = x.pool.transports.standard(x.request, &x.via.Lease.Proxy)
+		c.transport = x.pool.transports.standard(x)
 		c.transport.DialContext = c.dial
 	}
 	t := c.transport

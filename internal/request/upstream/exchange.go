@@ -32,7 +32,7 @@ type Exchange struct {
 
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
-	timeout *time.Timer // cancels ctx after Config.Timeout of silence
+	timeout *time.Timer // cancels ctx after too long a silence
 	detach  func() bool // from the end of the pool
 
 	began     time.Time
@@ -64,9 +64,24 @@ func newExchange(p *Pool, via Via, req *http.Request) *Exchange {
 		},
 		WroteHeaders: func() { x.streamed.Store(!x.conn.http1.Load()) },
 	}))
-	x.timeout = time.AfterFunc(p.cfg.Timeout, func() { x.cancel(silenceError{p.cfg.Timeout}) })
+	x.timeout = time.AfterFunc(p.cfg.HeaderTimeout, x.timeOut)
 	x.detach = p.onClose(x.cancel)
 	return x
+}
+
+func (x *Exchange) timeOut() {
+	limit := x.pool.cfg.HeaderTimeout
+	if x.Stage() == Receiving {
+		limit = x.pool.cfg.Timeout
+	}
+	x.cancel(silenceError{limit})
+}
+
+// noteUpload keeps an upload that moves from timing out.
+func (x *Exchange) noteUpload() {
+	if x.Stage() < Receiving {
+		x.timeout.Reset(x.pool.cfg.HeaderTimeout)
+	}
 }
 
 // Send sends the request with a body in place of its own. Unless it runs in the background, it returns when Done is closed.
@@ -76,8 +91,9 @@ func (x *Exchange) Send(body io.ReadCloser, background bool) {
 		req = forward.OriginForm(req)
 	}
 	req.Body = body
+	req.Header = forward.SpelledHeader(req)
 	if HasBody(req) {
-		x.body = &requestBody{ReadCloser: body}
+		x.body = &requestBody{ReadCloser: body, moved: x.noteUpload}
 		req.Body = x.body
 		// net/http waits for a read of the body that is under way, and only closing the body ends that read.
 		context.AfterFunc(x.ctx, func() { _ = x.body.Close() })
@@ -177,7 +193,7 @@ func (x *Exchange) beforeWrite() {
 // delay waits before the request is written. That time counts neither towards the timeout nor as the site's.
 func (x *Exchange) delay(d time.Duration) {
 	if d > 0 {
-		x.timeout.Reset(d + x.pool.cfg.Timeout)
+		x.timeout.Reset(d + x.pool.cfg.HeaderTimeout)
 		x.connected.Store(int64(time.Since(x.began) + d))
 		pause.For(x.ctx, d)
 	}
@@ -223,6 +239,9 @@ func (x *Exchange) isRelayed() bool { return IsRelayed(x.request, &x.via.Lease.P
 func (x *Exchange) usesLine() bool {
 	return x.pool.cfg.Gateway && x.request.URL.Scheme == "https" && survivesStale(x.request) && !needsOwnConnection(x.request)
 }
+
+// needsHTTP1 reports whether the client of a gateway speaks only HTTP/1, so that the site must not see another version.
+func (x *Exchange) needsHTTP1() bool { return x.pool.cfg.Gateway && x.request.ProtoMajor == 1 }
 
 func (x *Exchange) peer() peer {
 	if x.isRelayed() {

@@ -30,6 +30,8 @@ type Config struct {
 	DialTimeout time.Duration
 	// Timeout limits the time to the header of a response, and each read of its body.
 	Timeout time.Duration
+	// HeaderTimeout replaces it for the header, unless it is 0. Both begin anew whenever a part of the request's body is sent.
+	HeaderTimeout time.Duration
 	// Gateway means that the requests are those of other programs. The pool then turns to HTTP/1.1 where HTTP/2 fails, and the caller
 	// ends all exchanges itself before it closes the pool.
 	Gateway bool
@@ -54,6 +56,8 @@ type Via struct {
 	TunnelTimeout time.Duration
 	// SlotWait is how long to wait while the proxy is at its limit of connections. After that, the limit is exceeded.
 	SlotWait time.Duration
+	// Certified reports whether the client of a gateway has a certificate. A site that asks for one fails with [ErrCertificateWanted].
+	Certified bool
 	// MayResend reports whether the site may receive the request twice.
 	MayResend bool
 	// Hooks must be set for an exchange.
@@ -89,6 +93,7 @@ type Pool struct {
 
 // NewPool returns a pool without connections.
 func NewPool(c Config) *Pool {
+	c.HeaderTimeout = cmp.Or(c.HeaderTimeout, c.Timeout)
 	p := &Pool{cfg: c, transports: transports{base: c.Base, custom: c.TLSTransport}}
 	p.idle.limit = min(idleLimit(resources.Memory(), resources.OpenFiles()), cmp.Or(c.MaxIdle, maxIdle))
 	p.life, p.stop = context.WithCancel(context.Background())
@@ -113,7 +118,7 @@ func (p *Pool) connFor(x *Exchange) *conn {
 	resentUnasked := isReplayable(req) && !via.MayResend // net/http would resend it if the connection is stale
 	reusable := p.cfg.Reuse.allows(via.Lease.Proxy, req, via.Session != "") && !resentUnasked
 	if reusable {
-		key = keyFor(via, req, x.usesLine())
+		key = keyFor(x)
 		if c := p.takeIdle(key, x); c != nil {
 			return c
 		}

@@ -61,11 +61,15 @@ func needsOwnConnection(r *http.Request) bool {
 // requestBody records whether the caller's reader has failed, so that the proxy is not blamed for that.
 type requestBody struct {
 	io.ReadCloser
+	moved          func() // is called after each read of some bytes
 	closed, broken atomic.Bool
 }
 
 func (b *requestBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
+	if n > 0 {
+		b.moved()
+	}
 	if err != nil && !errors.Is(err, io.EOF) && !b.closed.Load() {
 		b.broken.Store(true)
 	}

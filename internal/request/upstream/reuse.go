@@ -48,12 +48,15 @@ type connKey struct {
 	scheme, host       string // of the site
 	address            string // as in Via
 	client, session    string // likewise
-	line               bool   // see Exchange.usesLine
+	certified          bool   // likewise
+	line, http1        bool   // see Exchange.usesLine and Exchange.needsHTTP1
 }
 
-func keyFor(via *Via, req *http.Request, line bool) connKey {
+func keyFor(x *Exchange) connKey {
+	via, req := &x.via, x.request
 	return connKey{
 		proxy: via.Proxy, incarnation: via.Lease.Incarnation, url: via.Lease.Proxy.RevealURL().String(), tls: via.Lease.Proxy.TLS,
-		scheme: req.URL.Scheme, host: req.URL.Host, address: via.Address, client: via.Client, session: via.Session, line: line,
+		scheme: req.URL.Scheme, host: req.URL.Host, address: via.Address, client: via.Client, session: via.Session, certified: via.Certified,
+		line: x.usesLine(), http1: x.needsHTTP1(),
 	}
 }

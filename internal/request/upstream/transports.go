@@ -21,6 +21,9 @@ import (
 // http1Time is for how long a site gets HTTP/1.1 after its HTTP/2 has failed.
 const http1Time = time.Hour
 
+// ErrCertificateWanted keeps a site from serving a client that has a certificate as one that has none.
+var ErrCertificateWanted = errors.New("the gateway cannot present the certificate of its client")
+
 // transports makes one transport for each connection, so that net/http never chooses a connection itself.
 type transports struct {
 	base      *http.Transport
@@ -30,7 +33,8 @@ type transports struct {
 }
 
 // standard returns a transport that shares nothing with any other.
-func (all *transports) standard(req *http.Request, proxy *lease.Endpoint) *http.Transport {
+func (all *transports) standard(x *Exchange) *http.Transport {
+	req, proxy := x.request, &x.via.Lease.Proxy
 	t := all.base.Clone()
 	t.Proxy = nil
 	if IsRelayed(req, proxy) {
@@ -38,11 +42,15 @@ func (all *transports) standard(req *http.Request, proxy *lease.Endpoint) *http.
 		proxyURL.Scheme = "http" // the dialer adds TLS
 		t.Proxy = http.ProxyURL(proxyURL)
 	}
-	if c := t.TLSClientConfig; c != nil {
-		c.ClientSessionCache = nil // a resumed session would tie two proxies together
+	if t.TLSClientConfig == nil {
+		t.TLSClientConfig = &tls.Config{}
+	}
+	t.TLSClientConfig.ClientSessionCache = nil // a resumed session would tie two proxies together
+	if x.via.Certified {
+		t.TLSClientConfig.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return nil, ErrCertificateWanted }
 	}
 	switch {
-	case all.http1Only.Get(req.URL.Host):
+	case x.needsHTTP1(), all.http1Only.Get(req.URL.Host):
 		t.TLSNextProto, t.ForceAttemptHTTP2 = nil, false
 		t.TLSClientConfig.NextProtos = []string{"http/1.1"}
 	case t.TLSNextProto["h2"] != nil: // it would use the connections of the base, and of all other clones

@@ -86,6 +86,9 @@ spec:
         {{- range . }}
         - {{ printf "--gateway-inspect=%s" . | quote }}
         {{- end }}
+        {{- range $.Values.inspect.exceptHosts }}
+        - {{ printf "--gateway-no-inspect=%s" . | quote }}
+        {{- end }}
         - --gateway-inspect-cert-file=/etc/proxyfleet/ca/tls.crt
         - --gateway-inspect-key-file=/etc/proxyfleet/ca/tls.key
         {{- end }}

@@ -77,6 +77,9 @@ spec:
         {{- range . }}
         - {{ printf "--inspect=%s" . | quote }}
         {{- end }}
+        {{- range $.Values.inspect.exceptHosts }}
+        - {{ printf "--no-inspect=%s" . | quote }}
+        {{- end }}
         - --inspect-cert-file=/etc/proxyfleet/ca/tls.crt
         - --inspect-key-file=/etc/proxyfleet/ca/tls.key
         {{- end }}

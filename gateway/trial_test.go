@@ -1,0 +1,167 @@
+package gateway_test
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/proxyfleet/fleet/gateway"
+)
+
+// crawler is a client whose handshake differs from the gateway's, and which trusts the site as well as the CA.
+type crawler struct {
+	*inspecting
+	*http.Client
+}
+
+func (f *inspecting) crawler(certificates ...tls.Certificate) crawler {
+	c := f.client(1, "")
+	c.Timeout = 10 * time.Second
+	settings := c.Transport.(*http.Transport).TLSClientConfig
+	settings.RootCAs = f.siteRoots.Clone()
+	settings.RootCAs.AddCert(f.ca.Leaf)
+	settings.CurvePreferences, settings.Certificates = []tls.CurveID{tls.CurveP256}, certificates
+	return crawler{f, c}
+}
+
+func isOfCrawler(hello *tls.ClientHelloInfo) bool {
+	return slices.Equal(hello.SupportedCurves, []tls.CurveID{tls.CurveP256})
+}
+
+// crawl fetches pages, each over a new connection, and returns how many it has got and how many of those were inspected.
+func (c crawler) crawl(n int) (pages, inspected int) {
+	for i := range n {
+		if resp, err := c.Get(fmt.Sprint(shop, i)); err == nil {
+			if body, _ := io.ReadAll(resp.Body); string(body) == "page" {
+				pages++
+				inspected += len(resp.Header.Values("Proxyfleet-Lease"))
+			}
+			resp.Body.Close()
+		}
+		c.CloseIdleConnections()
+		advance(time.Second)
+	}
+	return pages, inspected
+}
+
+// guarded adds six proxies to a site that passes each ClientHello to a guard, and hangs up if that returns false.
+func (f *inspecting) guarded(guard func(proxy string, hello *tls.ClientHelloInfo) bool) {
+	for _, name := range strings.Split("abcdef", "") {
+		f.proxy(name, func(w http.ResponseWriter, _ *http.Request) {
+			c, _, _ := http.NewResponseController(w).Hijack()
+			defer c.Close()
+			io.WriteString(c, "HTTP/1.1 200 OK\r\n\r\n")
+			settings := f.siteTLS.Clone()
+			settings.NextProtos = nil
+			settings.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+				if !guard(name, hello) {
+					return nil, errors.Join(c.Close(), io.EOF)
+				}
+				return nil, nil
+			}
+			answering("HTTP/1.1 200 OK\r\nContent-Length: 4\r\n\r\npage")(tls.Server(c, settings))
+		})
+	}
+}
+
+func TestSiteThatTurnsTheGatewayAwayGetsTunnels(t *testing.T) {
+	for name, turnAway := range map[string]func(*tls.ClientHelloInfo){
+		"it hangs up":  func(*tls.ClientHelloInfo) {},
+		"it is silent": func(hello *tls.ClientHelloInfo) { io.Copy(io.Discard, hello.Conn) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			inspectVirtually(t, func(f *inspecting) {
+				f.guarded(func(_ string, hello *tls.ClientHelloInfo) bool {
+					if !isOfCrawler(hello) {
+						turnAway(hello)
+					}
+					return isOfCrawler(hello)
+				})
+				c := f.crawler()
+				c.crawl(2)
+				pages, _ := c.crawl(20)
+				f.equal("pages after two requests", pages, 20)
+				advance(50 * time.Minute)
+				pages, _ = c.crawl(20)
+				f.equal("pages later", pages, 20)
+				f.equal("reports", &f.store.reports, "")
+			})
+		})
+	}
+}
+
+func TestInspectionReturnsIfTunnelsFailToo(t *testing.T) {
+	inspectVirtually(t, func(f *inspecting) {
+		up := time.Now().Add(time.Minute)
+		f.guarded(func(string, *tls.ClientHelloInfo) bool { return time.Now().After(up) })
+		c := f.crawler()
+		c.crawl(6)
+		advance(2 * time.Minute)
+		pages, inspected := c.crawl(10)
+		f.equal("pages, and inspected ones", []int{pages, inspected}, []int{10, 10})
+	})
+}
+
+func TestSiteThatDropsSomeAddressesStaysInspected(t *testing.T) {
+	inspectVirtually(t, func(f *inspecting) {
+		f.guarded(func(proxy string, _ *tls.ClientHelloInfo) bool { return proxy > "c" })
+		c := f.crawler()
+		c.crawl(20)
+		pages, inspected := c.crawl(10)
+		f.equal("pages, and inspected ones", []int{pages, inspected}, []int{10, 10})
+	})
+}
+
+func TestOnlyClientsWithACertificateLoseInspection(t *testing.T) {
+	inspectVirtually(t, func(f *inspecting) {
+		f.siteTLS.ClientAuth = tls.RequestClientCert
+		f.proxy("a", f.relayTo(func(w http.ResponseWriter, r *http.Request) {
+			if certified := len(r.TLS.PeerCertificates) > 0; certified == (r.UserAgent() == "member") {
+				io.WriteString(w, "page")
+			}
+		}))
+		guest, member := f.crawler(), f.crawler(f.ca)
+		member.Transport = agent{member.Transport.(*http.Transport), "member"}
+		pages, inspected := member.crawl(10)
+		f.equal("pages of the member, and inspected ones", []int{pages, inspected}, []int{9, 0})
+		guest.Transport.(*http.Transport).TLSClientConfig.CipherSuites = []uint16{tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256}
+		pages, inspected = guest.crawl(10)
+		f.equal("pages of the guest, and inspected ones", []int{pages, inspected}, []int{10, 10})
+		advance(50 * time.Minute)
+		pages, _ = member.crawl(10)
+		f.equal("pages of the member later", pages, 10)
+	})
+}
+
+// agent sets the User-Agent.
+type agent struct {
+	*http.Transport
+	name string
+}
+
+func (a agent) RoundTrip(r *http.Request) (*http.Response, error) {
+	r.Header.Set("User-Agent", a.name)
+	return a.Transport.RoundTrip(r)
+}
+
+func TestCertificateThatNoSiteAsksForKeepsInspection(t *testing.T) {
+	inspectVirtually(t, func(f *inspecting) {
+		f.proxy("a", f.relayTo(text("page")))
+		pages, inspected := f.crawler(f.ca).crawl(5)
+		f.equal("pages, and inspected ones", []int{pages, inspected}, []int{5, 5})
+	})
+}
+
+func TestNoInspectExemptsHosts(t *testing.T) {
+	for pattern, relayed := range map[string]bool{"shop.test": true, "*.shop.test": true, "www.shop.test": false} {
+		f := inspect(t, func(c *gateway.Config) { c.Inspect, c.NoInspect = []string{"*"}, []string{pattern} })
+		f.working("a")
+		f.equal("relayed with "+pattern, f.relays("shop.test:443"), relayed)
+	}
+}
