@@ -110,6 +110,8 @@ func (g *Gateway) decrypt(c *client, u user, to address, opened time.Time) {
 		g.relay(c, confirmed{}, u, to)
 		return
 	case !greeted.accepted, g.ctx.Err() != nil, errors.Is(err, os.ErrDeadlineExceeded):
+	case strings.Contains(err.Error(), "client certificate"): // package tls has no type for it
+		in.exempt(unfit, ObstacleProtocol, "the gateway cannot read the certificate of the client")
 	case isAlert(err):
 		in.noteRejection()
 	case time.Since(opened) < helloTimeout: // later, the client has probably tired of waiting

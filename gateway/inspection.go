@@ -13,7 +13,6 @@ import (
 	"github.com/proxyfleet/fleet/internal/network/destination"
 	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/internal/request/route"
-	"github.com/proxyfleet/fleet/traffic"
 )
 
 // inspection is a tunnel whose requests the gateway serves itself.
@@ -47,24 +46,36 @@ func (in *inspection) Unfit(reason string, lasting bool) {
 }
 
 // Ignored implements [route.Inspection]. The exemption is only a trial, so nobody is told of it yet.
-func (in *inspection) Ignored(attempt route.Ignored) bool {
+func (in *inspection) Ignored(attempt route.Ignored) {
 	begun := in.exemptions.trials.noteIgnored(in.pairing, attempt)
 	if begun {
 		in.failed.Store(true)
 		in.exemptions.add(in.pairing, unfit)
 	}
-	return begun
 }
 
-// noteTunnel applies the result of a tunnel that was relayed because of an exemption.
-func (in *inspection) noteTunnel(proxy string, result traffic.Result) {
-	switch in.exemptions.trials.noteTunnel(in.pairing, proxy, result) {
-	case trialPassed:
-		in.exemptions.extend(in.pairing)
-		in.announce(ObstacleProtocol, "the site turns the TLS fingerprint of the gateway away, and answers that of the client")
-	case trialFailed:
+// Answered implements [route.Inspection].
+func (in *inspection) Answered(telling bool) {
+	ended := in.exemptions.trials.noteAnswer(in.pairing, telling)
+	if ended {
 		in.exemptions.known.Take(in.pairing)
-	case trialOpen:
+	}
+}
+
+// tunnelAnswered takes a tunnel of a trial in which the site has answered a request.
+func (in *inspection) tunnelAnswered(proxy string) {
+	exemption := in.exemptions.trials.noteAnswered(in.pairing, proxy)
+	if exemption > 0 {
+		in.exemptions.known.Put(in.pairing, unfit, exemption)
+		in.announce(ObstacleProtocol, "the site has not answered the gateway, but answers the client's own TLS")
+	}
+}
+
+// tunnelDead takes a tunnel of a trial that has ended without an answer.
+func (in *inspection) tunnelDead(proxy string) {
+	failed := in.exemptions.trials.noteDead(in.pairing, proxy)
+	if failed {
+		in.exemptions.known.Take(in.pairing)
 	}
 }
 

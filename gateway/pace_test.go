@@ -141,7 +141,7 @@ func TestHTTP2IsNotPaced(t *testing.T) {
 		for range 2 {
 			f.equal("pages", f.secured("", tls.VersionTLS13, "h2", "http/1.1").pages(3), "0s")
 		}
-		f.equal("warnings", strings.Count(log.String(), "--gateway-inspect"), 1)
+		f.equal("warnings", strings.Count(log.String(), "are not paced"), 1)
 	}, func(c *gateway.Config) { c.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
 }
 

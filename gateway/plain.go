@@ -76,9 +76,6 @@ func (routeTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	if in := clientOf(req).inspected; in != nil {
-		in.exemptions.trials.noteAnswer(in.site())
-	}
 	l := r.Lease()
 	status := "proxyfleet" + nextHop(l.Proxy.FullName())
 	if mark := route.Mark(resp); mark != "" {

@@ -69,12 +69,11 @@ func TestExplicitTimeoutAppliesToEachAttempt(t *testing.T) {
 	}, func(c *gateway.Config) { c.Timeout = gateway.DefaultTimeout })
 }
 
-// A proxy that reads a plain request shows nothing of the site, so it may be stuck.
-func TestSlowPlainAnswerIsAwaitedBesideASecondRequest(t *testing.T) {
+func TestSlowPlainAnswerIsAwaited(t *testing.T) {
 	virtual(t, func(f *fixture) {
-		requests := f.slowSite(45 * time.Second)
-		f.equal("page", f.ask("", get).body, "report")
-		f.equal("requests", requests.Load(), 2)
+		requests := f.slowSite(2 * time.Minute)
+		f.equal("page", f.ask("", get+"report?id=1").body, "report")
+		f.equal("requests", requests.Load(), 1)
 	})
 }
 

@@ -2,32 +2,37 @@ package gateway
 
 import (
 	"slices"
+	"time"
 
 	"github.com/proxyfleet/fleet/internal/recent"
 	"github.com/proxyfleet/fleet/internal/request/route"
-	"github.com/proxyfleet/fleet/traffic"
 )
 
 const (
-	// A trial begins when so many proxies were ignored, of which a silent one counts twice, or after so many attempts with any.
+	// A trial begins when so many proxies were ignored, of which a long silence counts as two, or after so many attempts with any.
 	ignoredProxies, ignoredAttempts = 3, 4
+	// longSilence is less than the ten seconds at which many clients give up.
+	longSilence = 8 * time.Second
 	// deadTunnels end a trial in which no tunnel was answered.
 	deadTunnels = 3
+	// provisionalTime is for how long a first trial exempts a pairing. The site may only have been slow, or down for a moment.
+	provisionalTime = 30 * time.Second
 )
 
 // trials finds the sites that turn the TLS fingerprint of the gateway away. A site that is down, or that has banned the proxies, ends
-// a handshake in the same way. So the client tries tunnels of its own, and keeps them only if they do better. The zero value is ready,
-// and safe for concurrent use.
+// a connection in the same way. So the client tries tunnels of its own, and keeps them only if they do better twice. The zero value is
+// ready, and safe for concurrent use.
 type trials struct {
-	answering recent.Map[address, bool] // the sites that have answered an inspected request
+	answering recent.Map[address, bool] // the sites that have answered an inspected request for a page
 	byPairing recent.Map[pairing, trial]
+	passed    recent.Map[pairing, time.Time] // when a trial has last passed
 }
 
 // trial is what the attempts of one pairing have shown at a site that has never answered the gateway.
 type trial struct {
-	proxies          []string // that were ignored
-	weight, attempts int
-	begun            bool
+	proxies                    []string // that were ignored
+	weight, attempts, requests int
+	begun                      bool
 
 	answered bool // a tunnel was
 	proven   bool // one through a proxy that was ignored
@@ -35,64 +40,82 @@ type trial struct {
 	failed   bool
 }
 
-// trialState is what follows from a tunnel.
-type trialState int
-
-const (
-	trialOpen trialState = iota
-	trialPassed
-	trialFailed
-)
-
-// noteAnswer takes the response of a site to an inspected request.
-func (all *trials) noteAnswer(site address) {
-	if !all.answering.Get(site) {
-		all.answering.Put(site, true, lastingTime)
+// noteAnswer takes the response of a site to an inspected request, and reports whether that ends a trial.
+func (all *trials) noteAnswer(p pairing, telling bool) (ended bool) {
+	if all.answering.Get(p.site()) {
+		return false
 	}
+	if telling {
+		all.answering.Put(p.site(), true, lastingTime)
+	}
+	return all.byPairing.Take(p).begun
 }
 
 // noteIgnored reports whether a trial has begun. After one has failed, the next begins only when that is forgotten.
 func (all *trials) noteIgnored(p pairing, attempt route.Ignored) (begun bool) {
-	if all.answering.Get(p.site()) || all.byPairing.Get(p).failed {
+	if all.answering.Get(p.site()) || all.byPairing.Get(p).failed || time.Since(all.passed.Get(p)) < provisionalTime {
 		return false
 	}
 	all.byPairing.Update(p, exemptTime, func(t trial) trial {
-		if !slices.Contains(t.proxies, attempt.Proxy) && len(t.proxies) < 2*ignoredAttempts {
-			t.proxies = append(slices.Clip(t.proxies), attempt.Proxy)
-			t.weight++
+		if t.answered {
+			t = trial{}
 		}
-		if attempt.Silent {
-			t.weight++
-		}
-		t.attempts++
-		t.begun = t.begun || (!attempt.MayFallBack && (t.weight >= ignoredProxies || t.attempts >= ignoredAttempts))
+		t.add(attempt)
 		begun = t.begun
 		return t
 	})
 	return begun
 }
 
-// noteTunnel applies the result of a tunnel. A trial that has passed may still fail, if the site has only banned the first proxies.
-func (all *trials) noteTunnel(p pairing, proxy string, result traffic.Result) (state trialState) {
-	if t := all.byPairing.Get(p); !t.begun || t.proven || t.failed {
-		return trialOpen
+func (t *trial) add(attempt route.Ignored) {
+	if !slices.Contains(t.proxies, attempt.Proxy) && len(t.proxies) < 2*ignoredAttempts {
+		t.proxies = append(slices.Clip(t.proxies), attempt.Proxy)
+		t.weight++
 	}
+	if attempt.Silence >= longSilence {
+		t.weight++
+	}
+	if !attempt.Repeats {
+		t.requests++
+	}
+	t.attempts++
+	enough := t.requests > 1 && (t.weight >= ignoredProxies || t.attempts >= ignoredAttempts)
+	t.begun = t.begun || (enough && !attempt.MayFallBack)
+}
+
+// isOpen reports whether the next tunnel of a pairing can show anything. A trial that has passed may still fail, if the site has only
+// banned the first proxies.
+func (all *trials) isOpen(p pairing) bool {
+	t := all.byPairing.Get(p)
+	return t.begun && !t.proven && !t.failed
+}
+
+// noteAnswered takes a tunnel in which the site has answered a request. If the trial passes with it, it returns for how long that holds.
+func (all *trials) noteAnswered(p pairing, proxy string) (exemption time.Duration) {
+	first := false
 	all.byPairing.Update(p, exemptTime, func(t trial) trial {
-		ignored := slices.Contains(t.proxies, proxy)
-		switch {
-		case result == traffic.OK:
-			if !t.answered {
-				state = trialPassed
-			}
-			t.answered, t.proven = true, t.proven || ignored
-		case result == traffic.Failed, result == traffic.Broken:
-			t.dead++
-			t.failed = ignored || (!t.answered && t.dead >= deadTunnels)
-			if t.failed {
-				state = trialFailed
-			}
-		}
+		first = t.begun && !t.answered && !t.failed
+		t.answered, t.proven = true, t.proven || slices.Contains(t.proxies, proxy)
 		return t
 	})
-	return state
+	if !first {
+		return 0
+	}
+	exemption = lastingTime
+	if all.passed.Get(p).IsZero() {
+		exemption = provisionalTime
+	}
+	all.passed.Put(p, time.Now(), lastingTime)
+	return exemption
+}
+
+// noteDead takes a tunnel without an answer, and reports whether the trial fails with it.
+func (all *trials) noteDead(p pairing, proxy string) (failed bool) {
+	all.byPairing.Update(p, exemptTime, func(t trial) trial {
+		t.dead++
+		failed = t.begun && !t.proven && (slices.Contains(t.proxies, proxy) || (!t.answered && t.dead >= deadTunnels))
+		t.failed = t.failed || failed
+		return t
+	})
+	return failed
 }

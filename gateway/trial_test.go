@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/gateway"
+	"github.com/proxyfleet/fleet/internal/pause"
 )
 
 // crawler is a client whose handshake differs from the gateway's, and which trusts the site as well as the CA.
@@ -70,30 +71,99 @@ func (f *inspecting) guarded(guard func(proxy string, hello *tls.ClientHelloInfo
 	}
 }
 
+// picky adds six proxies to a site that completes each handshake, and hangs up after a request unless it serves that.
+func (f *inspecting) picky(serves func(r *http.Request) bool) {
+	for _, name := range strings.Split("abcdef", "") {
+		f.proxy(name, f.relayTo(func(w http.ResponseWriter, r *http.Request) {
+			if !serves(r) {
+				panic(http.ErrAbortHandler)
+			}
+			io.WriteString(w, "page")
+		}))
+	}
+}
+
+func isFromCrawler(r *http.Request) bool { return r.TLS.CurveID == tls.CurveP256 }
+
 func TestSiteThatTurnsTheGatewayAwayGetsTunnels(t *testing.T) {
-	for name, turnAway := range map[string]func(*tls.ClientHelloInfo){
-		"it hangs up":  func(*tls.ClientHelloInfo) {},
-		"it is silent": func(hello *tls.ClientHelloInfo) { io.Copy(io.Discard, hello.Conn) },
+	silentGuard := func(f *inspecting) {
+		f.guarded(func(_ string, hello *tls.ClientHelloInfo) bool {
+			if !isOfCrawler(hello) {
+				io.Copy(io.Discard, hello.Conn)
+			}
+			return isOfCrawler(hello)
+		})
+	}
+	for name, c := range map[string]struct {
+		site    func(*inspecting)
+		timeout time.Duration
+		lost    int
+	}{
+		"it ends the handshake": {func(f *inspecting) {
+			f.guarded(func(_ string, hello *tls.ClientHelloInfo) bool { return isOfCrawler(hello) })
+		}, time.Minute, 2},
+		"it ends requests for pages": {func(f *inspecting) {
+			f.picky(func(r *http.Request) bool { return isFromCrawler(r) || r.URL.Path == "/robots.txt" })
+		}, time.Minute, 4},
+		"it is silent":            {silentGuard, 10 * time.Second, 4},
+		"the client is impatient": {silentGuard, 5 * time.Second, 6},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inspectVirtually(t, func(f *inspecting) {
-				f.guarded(func(_ string, hello *tls.ClientHelloInfo) bool {
-					if !isOfCrawler(hello) {
-						turnAway(hello)
-					}
-					return isOfCrawler(hello)
-				})
-				c := f.crawler()
-				c.crawl(2)
-				pages, _ := c.crawl(20)
-				f.equal("pages after two requests", pages, 20)
-				advance(50 * time.Minute)
-				pages, _ = c.crawl(20)
+				c.site(f)
+				crawler := f.crawler()
+				crawler.Timeout = c.timeout
+				if resp, err := crawler.Get(shop + "robots.txt"); err == nil {
+					resp.Body.Close()
+				}
+				pages, _ := crawler.crawl(100)
+				f.equal(fmt.Sprint("too few with ", pages, " pages"), pages < 100-c.lost, false)
+				advance(45 * time.Minute)
+				pages, _ = crawler.crawl(20)
 				f.equal("pages later", pages, 20)
 				f.equal("reports", &f.store.reports, "")
 			})
 		})
 	}
+}
+
+func TestOtherTroubleCostsInspectionForAMomentAtMost(t *testing.T) {
+	for name, c := range map[string]struct {
+		serves  func(*http.Request) bool
+		relayed int
+	}{
+		"one URL ends its connection": {func(r *http.Request) bool { return r.URL.Path != "/0" }, 0},
+		"the first URLs are slow": {func(r *http.Request) bool {
+			return r.URL.Path != "/0" && r.URL.Path != "/1" || pause.For(r.Context(), 12*time.Second)
+		}, 30},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inspectVirtually(t, func(f *inspecting) {
+				f.picky(c.serves)
+				pages, inspected := f.crawler().crawl(100)
+				f.equal(fmt.Sprint("too few of ", pages, " pages inspected: ", inspected), pages < 98 || pages-inspected > c.relayed, false)
+			})
+		})
+	}
+}
+
+func TestSiteThatEndsAllRequestsIsNotBlamedOnInspection(t *testing.T) {
+	inspectVirtually(t, func(f *inspecting) {
+		f.picky(func(*http.Request) bool { return false })
+		f.crawler().crawl(10)
+		f.equal("log", &f.log, "")
+		resp := must(f.crawler().Get(shop))
+		resp.Body.Close()
+		f.equal("status under inspection", resp.StatusCode, http.StatusBadGateway)
+	})
+}
+
+func TestRetryOutlastsDeadProxies(t *testing.T) {
+	inspectVirtually(t, func(f *inspecting) {
+		f.guarded(func(proxy string, _ *tls.ClientHelloInfo) bool { return proxy > "c" })
+		pages, inspected := f.crawler().crawl(10)
+		f.equal("pages, and inspected ones", []int{pages, inspected}, []int{10, 10})
+	})
 }
 
 func TestInspectionReturnsIfTunnelsFailToo(t *testing.T) {
@@ -103,16 +173,6 @@ func TestInspectionReturnsIfTunnelsFailToo(t *testing.T) {
 		c := f.crawler()
 		c.crawl(6)
 		advance(2 * time.Minute)
-		pages, inspected := c.crawl(10)
-		f.equal("pages, and inspected ones", []int{pages, inspected}, []int{10, 10})
-	})
-}
-
-func TestSiteThatDropsSomeAddressesStaysInspected(t *testing.T) {
-	inspectVirtually(t, func(f *inspecting) {
-		f.guarded(func(proxy string, _ *tls.ClientHelloInfo) bool { return proxy > "c" })
-		c := f.crawler()
-		c.crawl(20)
 		pages, inspected := c.crawl(10)
 		f.equal("pages, and inspected ones", []int{pages, inspected}, []int{10, 10})
 	})

@@ -2,7 +2,9 @@ package gateway
 
 import (
 	"github.com/proxyfleet/fleet/internal/network/forward"
+	"github.com/proxyfleet/fleet/internal/request/route"
 	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/traffic"
 )
 
 // serveTunnel connects a client that has logged in with its destination.
@@ -37,9 +39,6 @@ func (g *Gateway) tunnel(c *client, p protocol, u user, to address) error {
 		return err
 	}
 	defer g.end(&v)
-	if in := c.exempted; in != nil {
-		v.OnResult(func() { in.noteTunnel(v.Outcome()) })
-	}
 	ctx, stopWatching := c.watch(ctx)
 	t, err := v.Tunnel(ctx, to.String())
 	ended := ctx.Err() != nil
@@ -47,8 +46,27 @@ func (g *Gateway) tunnel(c *client, p protocol, u user, to address) error {
 	if err != nil {
 		return g.routeRefusal(&v, err, ended)
 	}
-	if _, err := c.Write(p.opened(v.Lease())); err == nil {
-		t.Relay(g.ctx, forward.End{Conn: c.Conn, Ahead: c.ahead})
+	if _, err := c.Write(p.opened(v.Lease())); err != nil {
+		return nil //nolint:nilerr // the client has gone
+	}
+	end := forward.End{Conn: c.Conn, Ahead: c.ahead}
+	if in := c.exempted; in != nil && in.exemptions.trials.isOpen(in.pairing) {
+		g.relayOnTrial(in, &v, t, end)
+	} else {
+		t.Relay(g.ctx, end)
 	}
 	return nil
+}
+
+// relayOnTrial relays a tunnel, and tells its trial whether the site has answered the client.
+func (g *Gateway) relayOnTrial(in *inspection, v *visit, t *route.Tunnel, client forward.End) {
+	proxy, answered := v.Lease().Proxy.FullName(), false
+	watch := forward.WatchAnswer(client, func() {
+		answered = true
+		in.tunnelAnswered(proxy)
+	})
+	t.Relay(g.ctx, forward.End{Conn: watch})
+	if !answered && (watch.Asked() || v.Result() == traffic.Broken) {
+		in.tunnelDead(proxy)
+	}
 }

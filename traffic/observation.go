@@ -1,6 +1,6 @@
 package traffic
 
-// Observation says how some attempts through one proxy have ended. It holds nothing of a request or a page but Title and Redirect.
+// Observation says how some attempts through one proxy have ended. It holds nothing of a request or a page but Host, Title and Redirect.
 type Observation struct {
 	Target string `json:"target"`
 	Proxy  string `json:"proxy"`
@@ -9,9 +9,11 @@ type Observation struct {
 	Result Result `json:"result"`
 	// Status is that of the response. It is 0 without one, and in a tunnel.
 	Status int `json:"status,omitempty"`
-	// Inspected reports whether the site has seen the TLS handshake of a gateway in place of the client's. It is not
-	// set for a success that bot protections grant any client, such as robots.txt.
+	// Inspected reports whether the site has seen the TLS handshake of a gateway in place of the client's.
 	Inspected bool `json:"inspected,omitempty"`
+	// Host is set for the errors and refusals of a host that has served no page under inspection, and for its first page. Assets and
+	// robots.txt are no pages.
+	Host string `json:"host,omitempty"`
 	// Credentials reports whether the request had a cookie or a key, and Session whether it had a session.
 	Credentials bool `json:"credentials,omitempty"`
 	Session     bool `json:"session,omitempty"`

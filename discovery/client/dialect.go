@@ -18,6 +18,7 @@ type dialect struct {
 	exclude                    field // and spread
 	stay, follows              field
 	client                     field
+	details                    field // of counts and observations: see withoutDetails
 	country                    field
 	observations               field // and pageless
 	quota                      field // and confirmed

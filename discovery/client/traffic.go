@@ -35,6 +35,29 @@ func (c *Client) AddTraffic(ctx context.Context, b traffic.Batch) error {
 
 // DeliverTraffic implements [traffic.ReceiptSink].
 func (c *Client) DeliverTraffic(ctx context.Context, b traffic.Batch) (traffic.Receipt, error) {
+	older := withoutDetails(b)
+	detailed := !slices.Equal(older.Entries, b.Entries) || !slices.Equal(older.Observations, b.Observations)
+	if detailed && c.dialect.details.known() {
+		receipt, err := c.postTraffic(ctx, b)
+		if !refusesField(err) {
+			return receipt, err
+		}
+		c.dialect.details.refuse()
+	}
+	return c.deliverWithoutDetails(ctx, older)
+}
+
+// withoutDetails returns a batch that a server of 0.6.0 accepts.
+func withoutDetails(b traffic.Batch) traffic.Batch {
+	b.Entries, b.Observations = slices.Clone(b.Entries), slices.Clone(b.Observations)
+	for i := range b.Observations {
+		b.Observations[i].Host = ""
+		b.Observations[i].Suspect.OfProxy = false
+	}
+	return b
+}
+
+func (c *Client) deliverWithoutDetails(ctx context.Context, b traffic.Batch) (traffic.Receipt, error) {
 	if !slices.ContainsFunc(b.Entries, func(e traffic.Entry) bool { return e.Country != "" }) {
 		return c.deliverWithoutCountries(ctx, b)
 	}

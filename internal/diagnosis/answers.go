@@ -114,7 +114,7 @@ func (f *Facts) refusedEverywhere() finding {
 	if s.Credentials || s.Status == http.StatusUnauthorized {
 		who, check = "this client or this login", "Check whether the login has expired, or the account is locked or out of quota."
 	}
-	if s.Inspected && f.Inspected.Served && s.Status != http.StatusUnauthorized { // or else withInspection says more
+	if s.Inspected && !f.suspectsInspection() && s.Status != http.StatusUnauthorized { // or else withInspection says more
 		check += " With TLS inspection the site sees the gateway's TLS fingerprint, which may be the cause: try --gateway-no-inspect."
 	}
 	if s.Fresh >= several {

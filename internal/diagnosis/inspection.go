@@ -5,39 +5,54 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/proxyfleet/fleet/internal/network/destination"
 	"github.com/proxyfleet/fleet/traffic"
 )
 
-// Inspected is what a site has answered to the requests that a gateway has inspected.
+// Inspected describes a host of the target that has served no page under TLS inspection. The zero value is none.
 type Inspected struct {
-	// Served reports whether it has served a page.
-	Served bool
-	// Until then, Refusals counts its refusals, and Addresses their proxies. Status is that of the latest.
+	Host string
+	// Refusals counts its refusals, and Addresses their proxies. Status is that of the latest.
 	Refusals  int64
 	Addresses int
 	Status    int
 }
 
+// add follows one host, and turns to another only while that has few refusals.
 func (in *Inspected) add(p *pair, o traffic.Observation) {
 	switch {
-	case !o.Inspected, in.Served, o.Status == http.StatusUnauthorized, o.Status >= http.StatusInternalServerError && isPassing(o):
-	case !accepted(o):
-		in.Refusals += o.Count
-		in.Status = o.Status
-		if !p.refusedInspected {
-			p.refusedInspected = true
-			in.Addresses++
+	case o.Host == "", o.Status == http.StatusUnauthorized, o.Status >= http.StatusInternalServerError && isPassing(o):
+	case accepted(o):
+		if o.Host == in.Host && o.Status < http.StatusBadRequest {
+			*in = Inspected{}
 		}
-	case o.Status < http.StatusMultipleChoices || o.Status == http.StatusNotModified:
-		*in = Inspected{Served: true}
+	case o.Host == in.Host:
+		in.refuse(p, o)
+	case in.Refusals < several:
+		*in = Inspected{Host: o.Host}
+		in.refuse(p, o)
 	}
 }
 
-// withInspection names TLS inspection in the first finding, if the site has refused all addresses and never served a page under it.
-// Its crawler may work without the gateway, and no other remedy would help.
+func (in *Inspected) refuse(p *pair, o traffic.Observation) {
+	in.Refusals += o.Count
+	in.Status = o.Status
+	if p.refusedBy != in.Host {
+		p.refusedBy = in.Host
+		in.Addresses++
+	}
+}
+
+// suspectsInspection reports whether a host has refused all addresses, and has never served a page under inspection.
+func (f *Facts) suspectsInspection() bool {
+	return f.Inspected.Addresses >= max(min(several, f.Used), 1) && f.Minute.lost()+f.Minute.Unserved+f.Minute.Pageless > 0
+}
+
+// withInspection names TLS inspection in the first finding, if that is suspected. The crawler may work without the gateway, and no
+// other remedy would help.
 func (f *Facts) withInspection(all []finding) []finding {
 	in := f.Inspected
-	if in.Served || in.Addresses < max(min(several, f.Used), 1) || f.Minute.lost()+f.Minute.Unserved+f.Minute.Pageless == 0 {
+	if !f.suspectsInspection() {
 		return all
 	}
 	if len(all) == 0 || (all[0].Kind != kindClientRefused && all[0].Kind != kindAllRefused) {
@@ -46,8 +61,8 @@ func (f *Facts) withInspection(all []finding) []finding {
 				count(in.Refusals, "attempt", "attempts"), count(in.Addresses, "proxy", "proxies"), in.Status), ""))
 	}
 	all[0].Remedy = adviseNoInspection(all[0].Remedy)
-	if hosts := hostsOf(f.Target); hosts != "" {
-		all[0].Flag = "--gateway-no-inspect " + shellWord(hosts)
+	if destination.IsName(in.Host) {
+		all[0].Flag = "--gateway-no-inspect " + in.Host
 	}
 	return all
 }

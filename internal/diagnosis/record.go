@@ -58,15 +58,15 @@ type record struct {
 
 // pair is the recent past of a proxy at the target.
 type pair struct {
-	used, tunneled   time.Time
-	inTunnel         bool // its latest success was
-	reached          bool
-	erring           bool // its latest failure was an error of the site, which it has thus reached
-	detected         bool // its latest reported refusal was, so that a short cooldown is a rest
-	served           [witnesses]bool
-	refusedIn        [witnesses]int // the number of the last series with it, plus one
-	statuses         statusCount
-	refusedInspected bool // it counts in Inspected.Addresses
+	used, tunneled time.Time
+	inTunnel       bool // its latest success was
+	reached        bool
+	erring         bool // its latest failure was an error of the site, which it has thus reached
+	detected       bool // its latest reported refusal was, so that a short cooldown is a rest
+	served         [witnesses]bool
+	refusedIn      [witnesses]int // the number of the last series with it, plus one
+	statuses       statusCount
+	refusedBy      string // the Inspected.Host for which it counts
 
 	failures     int64 // attempts in a row that have not got through
 	since, until time.Time

@@ -17,7 +17,8 @@ type proxyRuns map[uint64]*run
 // run is the latest equal answers through one proxy.
 type run struct {
 	answer      uint64
-	targets     []uint64 // different ones, manyURLs at most
+	earlier     [8]uint64 // the answers of the runs before it
+	targets     []uint64  // different ones, manyURLs at most
 	began, last time.Time
 }
 
@@ -26,7 +27,7 @@ func (all proxyRuns) add(proxy, target, answer uint64, now time.Time) bool {
 	r := all[proxy]
 	if r == nil || r.answer != answer {
 		all.makeRoom(now)
-		r = &run{answer: answer, began: now}
+		r = r.next(answer, now)
 		if len(all) < maxProxies || all[proxy] != nil {
 			all[proxy] = r
 		}
@@ -38,13 +39,23 @@ func (all proxyRuns) add(proxy, target, answer uint64, now time.Time) bool {
 	return len(r.targets) == manyURLs && all.singlesOut(r)
 }
 
-// singlesOut reports whether a quarter of the proxies that have answered during a run have another answer.
+// next returns the run that follows r, which may be nil.
+func (r *run) next(answer uint64, now time.Time) *run {
+	next := &run{answer: answer, began: now}
+	if r != nil {
+		next.earlier[0] = r.answer
+		copy(next.earlier[1:], r.earlier[:])
+	}
+	return next
+}
+
+// singlesOut reports whether a quarter of the proxies that have answered during a run have only had other answers lately.
 func (all proxyRuns) singlesOut(r *run) bool {
 	same, other := 0, 0
 	for _, o := range all {
 		switch {
 		case o.last.Before(r.began):
-		case o.answer == r.answer:
+		case o.answer == r.answer, slices.Contains(o.earlier[:], r.answer):
 			same++
 		default:
 			other++

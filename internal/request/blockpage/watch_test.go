@@ -149,18 +149,19 @@ func TestALoginThatOnlyOneAddressGetsIsSuspected(t *testing.T) {
 
 func TestAProxyWithAPageOfItsOwnIsFoundInABroadCrawl(t *testing.T) {
 	for name, test := range map[string]struct {
-		isOdd func(proxy int) bool
+		isOdd func(proxy, host int) bool
 		want  bool
 	}{
-		"one proxy":      {func(proxy int) bool { return proxy == 0 }, true},
-		"parked domains": {func(int) bool { return true }, false},
+		"one proxy":           {func(proxy, _ int) bool { return proxy == 0 }, true},
+		"parked domains":      {func(int, int) bool { return true }, false},
+		"many parked domains": {func(proxy, host int) bool { return host/4%3 != 0 || proxy == 0 && host > 20 }, false},
 	} {
 		var w Watch
 		found := map[int]bool{}
 		for i := range 200 {
 			host, proxy := fmt.Sprintf("site%d.test", i), i%4
 			look := pageOf("<title>" + host + "</title>Welcome to " + strings.Repeat("our site ", i))
-			if test.isOdd(proxy) {
+			if test.isOdd(proxy, i) {
 				look = pageOf("<title>Account suspended</title>Please pay your bill.")
 			}
 			if w.Add(Request{Target: host, Proxy: fmt.Sprint(proxy), URL: &url.URL{Host: host, Path: "/"}}, look).OfProxy {

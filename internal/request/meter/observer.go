@@ -52,7 +52,7 @@ func (o *observer) batches() (all []traffic.Batch) {
 	room := 0
 	for seen, count := range o.pending {
 		s := seen.Suspect
-		last := withRoom(&all, &room, len(seen.Target)+len(seen.Proxy)+len(s.Title)+len(s.Text)+len(s.Redirect))
+		last := withRoom(&all, &room, len(seen.Target)+len(seen.Proxy)+len(seen.Host)+len(s.Title)+len(s.Text)+len(s.Redirect))
 		seen.Count = count
 		last.Observations = append(last.Observations, seen)
 	}

@@ -52,16 +52,13 @@ func (h *hedge) permits(req *http.Request, repeat lease.Repeat) permits {
 	return make(permits, 2)
 }
 
-// start sends a transfer. It returns the transfer whose result is next, which may be a late one, or nil if the new one is late too.
-func (h *hedge) start(x *transfer, body io.ReadCloser, lateAfter time.Duration) *transfer {
+// start sends a transfer. It returns the time after which that is late, or 0 if it is not hedged.
+func (h *hedge) start(x *transfer, body io.ReadCloser, lateAfter time.Duration) time.Duration {
 	patience := h.patience(x, lateAfter)
 	h.leaveBehind(x)
 	x.gate.permits = h.permits(x.request, x.attempt.repeat)
 	x.send(body, patience > 0 || len(h.late) > 0 || x.doubtAfter() > 0)
-	if patience == 0 {
-		patience = x.doubtAfter()
-	}
-	return h.first(x, patience)
+	return patience
 }
 
 // leaveBehind cancels the late transfers of a session that goes on at another address, because the answer must come from there.

@@ -88,11 +88,14 @@ func isAPIPrefix(segment string) bool {
 
 // addressOf returns a URL in the form in which a client asks for it after a redirect.
 func addressOf(u *url.URL) string {
-	port := ":80"
+	return u.Scheme + "://" + strings.TrimSuffix(strings.ToLower(u.Host), ":"+defaultPort(u)) + u.RequestURI()
+}
+
+func defaultPort(u *url.URL) string {
 	if u.Scheme == "https" {
-		port = ":443"
+		return "443"
 	}
-	return u.Scheme + "://" + strings.TrimSuffix(strings.ToLower(u.Host), port) + u.RequestURI()
+	return "80"
 }
 
 // keysOf returns the headers and parameters of a request that hold a key, judging by their names.

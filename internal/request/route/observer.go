@@ -21,6 +21,7 @@ type observer struct {
 	decoding blockpage.Turns
 	pages    blockpage.Watch
 	logins   meter.Logins
+	served   servedHosts
 }
 
 // progress is how far an attempt has come.
@@ -77,14 +78,9 @@ func (o *observer) observeResponse(p *reply, suspect traffic.Suspect) {
 	}
 	o.meter.Observe(traffic.Observation{
 		Target: p.origin.Target, Proxy: p.attempt.proxy, Result: result, Status: p.resp.StatusCode, Suspect: suspect,
-		Inspected: p.rules.Inspected && (result != traffic.OK || !isOpenToAll(p)), Credentials: p.origin.credentials, Session: p.origin.Session != "", Moved: moved || p.attempt.movedLink,
+		Inspected: p.rules.Inspected, Host: o.served.note(p, result),
+		Credentials: p.origin.credentials, Session: p.origin.Session != "", Moved: moved || p.attempt.movedLink,
 	})
-}
-
-// isOpenToAll reports whether bot protections usually let any client have a response, so that it says nothing about the pages.
-func isOpenToAll(p *reply) bool {
-	path := p.request.URL.Path
-	return p.origin.isCanary || p.request.URL.RequestURI() == "/" || path == "/robots.txt" || path == "/favicon.ico" || strings.HasPrefix(path, "/sitemap")
 }
 
 // observedResult returns what a response says by itself.

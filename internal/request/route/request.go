@@ -37,24 +37,6 @@ type Request struct {
 	isCanary    bool   // no client has made it
 }
 
-// Inspection learns whether a site may work only in a tunnel. Its methods are called concurrently.
-type Inspection interface {
-	// Unfit is told why it does. lasting reports whether the cause is known to stay.
-	Unfit(reason string, lasting bool)
-	// Ignored is told of an attempt that the site has ended or ignored, after the proxy had opened a tunnel. It reports whether the
-	// client should try a tunnel of its own, so that the route makes no further attempt.
-	Ignored(Ignored) bool
-}
-
-// Ignored describes an attempt for [Inspection].
-type Ignored struct {
-	Proxy string
-	// Silent reports whether it has waited for long.
-	Silent bool
-	// MayFallBack reports whether a fallback proxy may yet get through.
-	MayFallBack bool
-}
-
 // sessionKey identifies a session by name and selector, so that a client never gets a proxy that it has not selected.
 func sessionKey(r Request) string { return fmt.Sprintf("%q%q", r.Session, r.Selector) }
 

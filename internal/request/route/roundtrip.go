@@ -70,10 +70,8 @@ func (t *roundTrip) send(ctx context.Context, a *attempt) (*attempt, classify.Re
 	lateAfter := t.visit.Begin(a.lease.Lease)
 	body := t.unsent
 	t.unsent = nil
-	first := t.hedge.start(x, body, lateAfter)
-	if first == nil {
-		first = t.hedgeOrWait(x)
-	}
+	patience := t.hedge.start(x, body, lateAfter)
+	first := t.await(x, patience)
 	if first == nil {
 		t.unsent = body // a hedged request has none to read
 		return a, a.result
@@ -86,22 +84,43 @@ func (t *roundTrip) send(ctx context.Context, a *attempt) (*attempt, classify.Re
 	return first.attempt, result
 }
 
-// hedgeOrWait returns nil if another attempt goes on beside a late transfer, and otherwise the transfer whose result is next. One that is
-// stuck in its proxy no longer counts as a copy that the site has.
-func (t *roundTrip) hedgeOrWait(x *transfer) *transfer {
-	hedged := t.hedgeAfter(x)
-	if !hedged && x.doubtAfter() > 0 {
-		first := t.hedge.first(x, x.doubtAfter())
+// await returns the transfer whose result is next, which may be a late one. It returns nil if x is late, and goes on beside another
+// attempt.
+func (t *roundTrip) await(x *transfer, patience time.Duration) *transfer {
+	if patience > 0 {
+		first := t.hedge.first(x, patience)
 		if first != nil {
 			return first
 		}
-		x.gate.Failed(true)
-		hedged = t.hedgeAfter(x)
+		hedged := t.hedgeAfter(x)
+		if hedged {
+			return nil
+		}
 	}
+	first := t.hedge.first(x, x.doubtAfter())
+	if first != nil {
+		return first
+	}
+	hedged := t.hedgeIfStuck(x)
 	if hedged {
 		return nil
 	}
 	return t.hedge.first(x, 0)
+}
+
+// hedgeIfStuck is hedgeAfter for a transfer whose proxy is silent. That no longer counts as a copy that the site has.
+func (t *roundTrip) hedgeIfStuck(x *transfer) bool {
+	stuck := x.isProxySilent()
+	select {
+	case <-x.exchange.Done():
+		return false
+	default:
+	}
+	if !stuck {
+		return false
+	}
+	x.gate.Failed(true)
+	return t.hedgeAfter(x)
 }
 
 // hedgeAfter lets a late transfer go on beside another attempt, and reports whether it did. A session's site must not see the request

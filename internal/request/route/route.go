@@ -219,10 +219,8 @@ func (r *Route) Lease() lease.Lease { return r.attempts.last().lease.Lease }
 // [Route.RoundTrip] returns.
 func (r *Route) OnResult(done func()) { r.record.counted = done }
 
-// Outcome returns the last proxy and the result of a request that has one.
-func (r *Route) Outcome() (proxy string, _ traffic.Result) {
-	return r.record.key().Proxy, r.record.result
-}
+// Result returns the result of the request, or "" if it has none yet.
+func (r *Route) Result() traffic.Result { return r.record.result }
 
 // NoteFailure records why the route has failed: a word for its summary, and a text for its session, if any.
 func (r *Route) NoteFailure(refusal, reason string) {

@@ -35,8 +35,8 @@ type Config struct {
 	TTL time.Duration
 	// Retries is how many attempts may follow the first.
 	Retries int
-	// Patient means that HeaderTimeout is longer than clients wait, so that no attempt follows it. A request that a proxy reads
-	// may not have reached the site, and so gets a hedged request after DialTimeout.
+	// Patient means that HeaderTimeout is longer than clients wait, so that no attempt follows it. A request whose proxy has
+	// fallen silent gets a hedged request after DialTimeout.
 	Patient bool
 	// Buffer is how many bytes of a body are read before the response is classified.
 	Buffer int

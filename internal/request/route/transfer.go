@@ -2,13 +2,16 @@ package route
 
 import (
 	"bytes"
+	"cmp"
 	"io"
+	"net"
 	"net/http"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/network/dial"
 	"github.com/proxyfleet/fleet/internal/request/blockpage"
 	"github.com/proxyfleet/fleet/internal/request/classify"
 	"github.com/proxyfleet/fleet/internal/request/upstream"
@@ -18,8 +21,8 @@ import (
 // maxDrained is the size of the largest error page that is read before it is classified.
 const maxDrained = 16 << 10
 
-// ignoredAfter is the silence after which a site is taken to ignore a request. Many clients give up at ten seconds.
-const ignoredAfter = 8 * time.Second
+// proxyCheckTime is how long a proxy gets to show that it is at work.
+const proxyCheckTime = 5 * time.Second
 
 // withheld replaces a body that quotes the login of the proxy.
 const withheld = "proxyfleet withholds this answer, because it quotes the login of the proxy\n"
@@ -37,12 +40,26 @@ type transfer struct {
 
 func (x *transfer) send(body io.ReadCloser, background bool) { x.exchange.Send(body, background) }
 
-// doubtAfter returns the time after which a transfer is taken to be stuck in its proxy, or 0. A tunnel shows that the site is reached.
+// doubtAfter returns the time after which a transfer may be stuck in its proxy, or 0.
 func (x *transfer) doubtAfter() time.Duration {
-	if cfg := x.sender.cfg; cfg.Patient && x.rules.Relayed && x.attempt.mayResend && mayOverlap(x.request) {
-		return cfg.DialTimeout
+	if cfg := x.sender.cfg; cfg.Patient && x.attempt.mayResend && mayOverlap(x.request) {
+		return cfg.DialTimeout - proxyCheckTime
 	}
 	return 0
+}
+
+// isProxySilent reports whether the proxy ignores a request for a tunnel to the site as well. Any answer shows that it is at work.
+func (x *transfer) isProxySilent() bool {
+	via := x.sender.via(x.origin, x.attempt)
+	via.TunnelTimeout = proxyCheckTime
+	to := x.request.URL
+	hostPort := cmp.Or(via.Address, net.JoinHostPort(to.Hostname(), cmp.Or(to.Port(), defaultPort(to))))
+	tunnel, failure := x.sender.pool.Tunnel(x.request.Context(), via, hostPort, new(dial.Usage))
+	if failure != nil {
+		return upstream.TimedOut(failure.Err)
+	}
+	tunnel.Close()
+	return false
 }
 
 // receive returns the result of a transfer that is done. attempts is how many the route has made.
@@ -55,6 +72,9 @@ func (x *transfer) receive(attempts int) classify.Result {
 	}
 	if e := x.accept(resp); e != nil {
 		return x.fail(e)
+	}
+	if in := x.origin.Inspection; in != nil {
+		in.Answered(!isOpenToAll(x.reply))
 	}
 	if err := x.readHead(); err != nil {
 		return x.fail(x.explain(err))
@@ -74,14 +94,16 @@ func (x *transfer) fail(e *Error) classify.Result {
 	return x.sender.classifier.failure(x.reply, e, x.exchange.Sent())
 }
 
-// failWithoutResponse also tells the inspection if the site may dislike the gateway. No further attempt is made if the client should try a
-// tunnel instead, or if the site has had all the time that a request gets.
+// failWithoutResponse also tells the inspection if the site may dislike the gateway. No further attempt is made if the site has had all
+// the time that a request gets.
 func (x *transfer) failWithoutResponse(e *Error) classify.Result {
 	result, a := x.fail(e), x.attempt
-	silent := x.exchange.Waited() >= ignoredAfter && (e.By == Client || TimedOut(e))
-	if in := x.origin.Inspection; in != nil && x.exchange.Stage() >= upstream.Securing && (silent || result.Shed) {
-		stepsAside := in.Ignored(Ignored{Proxy: a.proxy, Silent: silent, MayFallBack: a.lease.HasFallback && !a.lease.Fallback})
-		result.Retry = result.Retry && !stepsAside
+	ignored := Ignored{Proxy: a.proxy, Repeats: x.number > 1 && result.Sent, MayFallBack: a.lease.HasFallback && !a.lease.Fallback}
+	if e.By == Client || TimedOut(e) {
+		ignored.Silence = x.exchange.Age()
+	}
+	if in := x.origin.Inspection; in != nil && x.exchange.Stage() >= upstream.Securing && (ignored.Silence >= promptEnd || result.Shed) {
+		in.Ignored(ignored)
 	}
 	if x.sender.cfg.Patient && result.Sent && TimedOut(e) {
 		result.Retry = false

@@ -209,7 +209,7 @@ func (t *Tunnel) warnIfPaced() {
 	first := rt.tunnels.warned.add(target)
 	if first {
 		rt.cfg.Logger.Warn("a client offers HTTP/2, so the requests in its tunnels are not paced: "+
-			"inspect the hosts of the target (--gateway-inspect), or make the client use HTTP/1.1", "target", target)
+			"have it ask for its turn at http://proxyfleet.invalid/turn before each page, or make it use HTTP/1.1", "target", target)
 	}
 }
 
