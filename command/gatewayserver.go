@@ -32,7 +32,7 @@ func listenGateway(o runOptions, a access, log *slog.Logger) (*gatewayServer, er
 		return nil, nil
 	}
 	s := &gatewayServer{tls: o.certFile != "", closeLog: func() {}, config: gateway.Config{
-		Tokens: a.tokens, Clients: a.clients, AskLogin: f.askLogin,
+		Tokens: a.tokens, Clients: a.clients, AskLogin: f.askLogin, LogURLs: f.logURLs,
 		AllowedDestinations: f.allowed, Timeout: f.timeout, Drain: o.shutdownTimeout / 4, Logger: log,
 		Reuse:          leasehttp.Reuse(f.reuse),
 		MaxConnections: cmp.Or(f.maxConnections, min(gateway.DefaultMaxConnections, serving.ShareOfFiles(filesPerGatewayClient))),
@@ -50,7 +50,7 @@ func listenGateway(o runOptions, a access, log *slog.Logger) (*gatewayServer, er
 		}
 		s.config.Ports = append(s.config.Ports, gateway.Port{Listener: socket, User: user, AnyHost: true})
 	}
-	if err := errors.Join(f.inspect.configure(&s.config, o.defaultCA()), s.openAccessLog(f.accessLog)); err != nil {
+	if err := errors.Join(f.inspect.configure(&s.config, o.defaultCA()), f.readDenied(&s.config), s.openAccessLog(f.accessLog)); err != nil {
 		return nil, errors.Join(err, s.close())
 	}
 	return s, nil

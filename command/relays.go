@@ -30,6 +30,7 @@ type relays struct {
 
 	mu        sync.Mutex
 	obstacles map[string]gateway.Obstacle // by target
+	crawled   string                      // the first target that a browser has called for a page
 	said      map[gateway.ObstacleKind]bool
 }
 
@@ -62,7 +63,11 @@ func (r *relays) keep(o gateway.Obstacle) (first bool) {
 	if earlier, ok := r.obstacles[o.Target]; earlier.Kind == gateway.ObstacleHangUp || !ok && len(r.obstacles) < maxRelayed {
 		r.obstacles[o.Target] = o
 	}
-	first, r.said[o.Kind] = !r.said[o.Kind], true
+	if host, _, _ := net.SplitHostPort(o.Host); o.Kind == gateway.ObstacleBrowser && !destination.IsBrowserService(host) {
+		r.crawled = cmp.Or(r.crawled, o.Target)
+	}
+	first = !r.said[o.Kind]
+	r.said[o.Kind] = true
 	return first
 }
 
@@ -77,7 +82,7 @@ func (r *relays) explain(targets []traffic.Row, diagnoses []traffic.Diagnosis) (
 	var own traffic.Diagnosis
 	byTunnels := func(a, b traffic.Row) int { return cmp.Compare(b.Total.Tunneled, a.Total.Tunneled) }
 	for _, t := range slices.SortedStableFunc(slices.Values(targets), byTunnels) {
-		if t.Total.Tunneled == 0 || t.Name == traffic.Other {
+		if t.Total.Tunneled == 0 || t.Name == traffic.Other || r.needsNoAdvice(t, targets) {
 			continue
 		}
 		if f := r.finding(t.Name); !slices.ContainsFunc(own.Findings, func(have traffic.Finding) bool { return have.Remedy == f.Remedy }) {
@@ -85,6 +90,19 @@ func (r *relays) explain(targets []traffic.Row, diagnoses []traffic.Diagnosis) (
 		}
 	}
 	return append(all, own)
+}
+
+// needsNoAdvice reports whether a site's results are reported, or whether it only serves a browser the parts of another site's pages.
+func (r *relays) needsNoAdvice(t traffic.Row, all []traffic.Row) bool {
+	loadsPages := slices.ContainsFunc(all, func(other traffic.Row) bool { return other.Total.Reported+other.Total.Assets > 0 })
+	switch r.obstacles[t.Name].Kind {
+	case gateway.ObstacleBrowser:
+		return loadsPages || t.Name != cmp.Or(r.crawled, t.Name)
+	case "": // the flags leave it out
+		return loadsPages
+	default:
+		return t.Total.Reported > 0
+	}
 }
 
 func (r *relays) finding(target string) traffic.Finding {

@@ -120,6 +120,7 @@ func problemOf(err error) *problem {
 		{lease.ErrTTL, http.StatusBadRequest, wire.InvalidTTL},
 		{lease.ErrInvalidResult, http.StatusBadRequest, wire.InvalidResult},
 		{lease.ErrRequestMismatch, http.StatusUnprocessableEntity, wire.RequestMismatch},
+		{lease.ErrSelectorConflict, http.StatusBadRequest, wire.SelectorConflict},
 		{lease.ErrNotSupported, http.StatusNotImplemented, wire.NotSupported},
 		{lease.ErrNotReady, http.StatusServiceUnavailable, wire.NotReady},
 		{proxy.ErrNotFound, http.StatusNotFound, wire.UnknownProxy},

@@ -1,6 +1,7 @@
 package discovery_test
 
 import (
+	"net/url"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -145,6 +146,48 @@ func TestPageNamesCooldowns(t *testing.T) {
 		time.Sleep(11 * time.Minute)
 		c.says("/", "All 2 proxies are ready Ready 2")
 	})
+}
+
+// troubled gives shop.test a pace for its pages, a quota for a part, a cooldown, and failures of each party.
+func (c *crawling) troubled() {
+	for i, r := range []lease.Report{
+		{Outcome: lease.RateLimited, Detected: true, Confirmed: true, RetryAfter: time.Minute},
+		{Outcome: lease.OK, Part: "search", Quota: lease.Quota{Limit: 30, Remaining: 4, Reset: time.Hour}},
+	} {
+		g, err := c.store.Acquire(c.t.Context(), lease.Request{Target: "shop.test", Selector: map[string]string{"i": fmt.Sprint(i)}})
+		testenv.Check(c.t, err)
+		r.Target = "shop.test"
+		testenv.Check(c.t, c.store.Report(c.t.Context(), g.Leases[0].ID, r))
+	}
+	c.ban(2, "shop.test")
+	c.count(0, "shop.test", traffic.Counts{Requests: 1000, Successes: 900, Assets: 700, FailedAtSite: 50, FailedAtProxy: 30, Unserved: 20, Received: 48e6})
+}
+
+func TestPageOfATarget(t *testing.T) {
+	c := newCrawling(t, 3)
+	c.troubled()
+	if body := c.page("/").Body.String(); !strings.Contains(body, `href="./targets/shop.test"`) {
+		t.Errorf("the fleet's page has no link:\n%s", body)
+	}
+	c.says("/targets/shop.test", "Pages 200", "Site 50", "Proxy 30", "Gateway 20", "Quota search", "4 of 30 left", "k7qx2m banned")
+	if code := c.page("/targets/other.test").Code; code != http.StatusNotFound {
+		t.Errorf("an unknown target has status %d", code)
+	}
+	c.ban(1, "a/b?"+hostile)
+	if body := c.page("/targets/" + url.PathEscape("a/b?"+hostile)); body.Code != http.StatusOK || strings.Count(body.Body.String(), "<script") != 1 {
+		t.Errorf("a hostile name gives %d:\n%s", body.Code, body.Body)
+	}
+}
+
+func TestTargetInABrowser(t *testing.T) {
+	b, c := startBrowser(t), newCrawling(t, 3)
+	c.troubled()
+	server := httptest.NewServer(handler(t, c.Config))
+	defer server.Close()
+	b.open(server.URL)
+	b.click("#targets a")
+	b.reads("h1", "Targets / shop.test")
+	b.looksWell("target")
 }
 
 func TestHostileTargetsStayText(t *testing.T) {

@@ -2,14 +2,17 @@ package discovery
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/proxyfleet/fleet/discovery/internal/page"
+	"github.com/proxyfleet/fleet/discovery/internal/wire"
 	"github.com/proxyfleet/fleet/internal/text/label"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/proxy"
+	"github.com/proxyfleet/fleet/traffic"
 )
 
 // showing serves a page, and its errors as pages.
@@ -28,7 +31,7 @@ func (a *api) showing(serve endpoint) http.HandlerFunc {
 
 // rootPath returns the relative path from a page to the fleet's page.
 func rootPath(r *http.Request) string {
-	return "./" + strings.Repeat("../", strings.Count(r.URL.Path, "/")-1)
+	return "./" + strings.Repeat("../", strings.Count(r.URL.EscapedPath(), "/")-1)
 }
 
 func (a *api) fleetPage(w http.ResponseWriter, r *http.Request) error {
@@ -75,6 +78,42 @@ func (a *api) gatherFleet(ctx context.Context) (*page.Fleet, error) {
 		f.Pools, _ = a.Pools(ctx) // a cluster without the CRD has none
 	}
 	return f, nil
+}
+
+// partStore is a lease store that shows the limits of one target, as [lease.Memory] does.
+type partStore interface {
+	PacesOf(target string) map[string]lease.LearnedPace
+	ListCooldowns(lease.CooldownFilter) []lease.CooldownInfo
+}
+
+func (a *api) targetPage(w http.ResponseWriter, r *http.Request) error {
+	t, err := withSlot(a.lists, w, r, func() (*page.Target, error) { return a.gatherTarget(r.Context(), r.PathValue("name")), nil })
+	if err != nil {
+		return err
+	}
+	if t.Traffic == (traffic.Counts{}) && t.Diagnosis.Target == "" && len(t.Parts)+len(t.Cooldowns) == 0 {
+		return &problem{http.StatusNotFound, wire.NotFound, fmt.Sprintf("the fleet has no recent traffic for the target %.80q", t.Name)}
+	}
+	return a.pages.Target(w, rootPath(r), t)
+}
+
+func (a *api) gatherTarget(ctx context.Context, name string) *page.Target {
+	t := &page.Target{Name: name, Labels: func(proxies ...string) []string { return label.In(ctx, a.Proxies, proxies...) }}
+	for _, row := range a.counted().Targets {
+		if row.Name == name {
+			t.Traffic = row.Total
+		}
+	}
+	for _, d := range a.diagnoses() {
+		if d.Target == name {
+			t.Diagnosis = d
+		}
+	}
+	if store, ok := lease.As[partStore](a.Leases); ok {
+		t.Parts = store.PacesOf(name)
+		t.Cooldowns = slices.DeleteFunc(store.ListCooldowns(lease.CooldownFilter{Target: name}), func(c lease.CooldownInfo) bool { return c.HalfOpen })
+	}
+	return t
 }
 
 func (a *api) proxyPage(w http.ResponseWriter, r *http.Request) error {

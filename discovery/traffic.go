@@ -51,8 +51,11 @@ func (a *api) addTraffic(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	for i, e := range b.Entries {
-		numbers := []int64{e.Requests, e.Successes, e.Tunneled, e.Unserved, e.Retries, e.Bans, e.RateLimits, e.Sent, e.Received, e.WaitMillis, e.Pageless}
-		if slices.Min(numbers) < 0 || slices.Max(numbers) > maxCount || e.Successes+e.Unserved > e.Requests || e.Pageless > e.Successes {
+		numbers := []int64{
+			e.Requests, e.Successes, e.Tunneled, e.Unserved, e.Retries, e.Bans, e.RateLimits, e.Sent, e.Received, e.WaitMillis, e.Pageless,
+			e.Assets, e.Reported, e.FailedAtSite, e.FailedAtProxy,
+		}
+		if slices.Min(numbers) < 0 || slices.Max(numbers) > maxCount || e.Successes+e.Unserved > e.Requests || e.Pageless+e.Assets > e.Successes {
 			return invalid("entries[%d] must have numbers from 0 to %d, and its requests must include successes and unserved", i, int64(maxCount))
 		}
 		b.Entries[i].Key = traffic.Key{

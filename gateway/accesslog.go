@@ -7,6 +7,8 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"net/url"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -15,9 +17,10 @@ import (
 )
 
 const (
-	logQueue = 8192            // lines that wait for the writer
-	logChunk = 4096            // bytes of one write: a pipe mixes longer ones with those of other writers
-	logGrace = 2 * time.Second // for the last lines
+	logQueue     = 8192            // lines that wait for the writer
+	logChunk     = 4096            // bytes of one write: a pipe mixes longer ones with those of other writers
+	maxLoggedURL = 2048            // bytes
+	logGrace     = 2 * time.Second // for the last lines
 )
 
 var errSlowLog = errors.New("the writer is too slow")
@@ -51,6 +54,7 @@ type accessLine struct {
 	Waited   int64          `json:"waitMillis"`
 	Duration int64          `json:"durationMillis"`
 	Canary   bool           `json:"canary,omitempty"`
+	URL      string         `json:"url,omitempty"`
 }
 
 func newAccessLog(c Config) *accessLog {
@@ -60,19 +64,25 @@ func newAccessLog(c Config) *accessLog {
 	return &accessLog{out: c.AccessLog, recorder: c.Recorder, log: c.Logger, lines: make(chan accessLine, logQueue)}
 }
 
-func (l *accessLog) add(r traffic.Request) { l.queue(r, false) }
+func (l *accessLog) add(r traffic.Request, page string) { l.queue(r, page, false) }
 
-func (l *accessLog) addCanary(r traffic.Request) { l.queue(r, true) }
+func (l *accessLog) addCanary(r traffic.Request) { l.queue(r, "", true) }
+
+// loggedURL returns a URL without its login.
+func loggedURL(u *url.URL) string {
+	text := u.Scheme + "://" + u.Host + u.RequestURI()
+	return strings.Clone(text[:min(len(text), maxLoggedURL)])
+}
 
 // queue queues a line, or drops it.
-func (l *accessLog) queue(r traffic.Request, canary bool) {
+func (l *accessLog) queue(r traffic.Request, page string, canary bool) {
 	if l == nil {
 		return
 	}
 	select {
 	case l.lines <- accessLine{
 		time.Now().UTC().Truncate(time.Millisecond), r.Client, r.Address, r.Session, r.Host, r.Target, r.Tunnel, r.Proxy, r.Attempts,
-		r.Result, r.Refusal, r.Status, r.Sent, r.Received, r.Waited.Milliseconds(), r.Duration.Milliseconds(), canary,
+		r.Result, r.Refusal, r.Status, r.Sent, r.Received, r.Waited.Milliseconds(), r.Duration.Milliseconds(), canary, page,
 	}:
 	default:
 		l.drop(1, errSlowLog)

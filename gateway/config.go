@@ -70,6 +70,11 @@ type Config struct {
 	DialContext func(ctx context.Context, network, address string) (net.Conn, error)
 	// ProxyRoots verify proxies with the scheme https. An endpoint's own CA replaces them. Defaults to the roots of the system.
 	ProxyRoots *x509.CertPool
+	// Deny lists hosts that the gateway answers with 403, without a lease and without counting a failure. It has the patterns of
+	// Inspect; see also [ParseDenyList]. Defaults to none.
+	Deny []string
+	// LogURLs adds the URL of each request to AccessLog. Its query may hold secrets. Defaults to false.
+	LogURLs bool
 	// Inspect lists the hosts for which the gateway ends TLS, and treats each request like a plain one: names, suffixes such as
 	// *.example.com, which includes example.com, or *. Defaults to none.
 	Inspect []string

@@ -2,14 +2,19 @@ package gateway
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
+	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/network/destination"
 	"github.com/proxyfleet/fleet/internal/request/quota"
 	"github.com/proxyfleet/fleet/internal/request/route"
 	"github.com/proxyfleet/fleet/lease"
@@ -25,9 +30,11 @@ type sessionState struct {
 	LeaseID     string `json:"leaseID,omitempty"`
 	Target      string `json:"target,omitempty"`
 	LastFailure string `json:"lastFailure,omitempty"`
+	// Paced tells a browser that a new session may get its turn sooner.
+	Paced bool `json:"paced,omitempty"`
 }
 
-// serveControl describes a session, or takes a report on it. It returns an error only if the client has had no answer.
+// serveControl describes a session, gives it a turn, or takes a report on it. It returns an error only if the client has had no answer.
 func (g *Gateway) serveControl(w http.ResponseWriter, r *http.Request, u user) error {
 	switch err := g.checkRevoked(u); {
 	case err != nil:
@@ -37,14 +44,23 @@ func (g *Gateway) serveControl(w http.ResponseWriter, r *http.Request, u user) e
 	case u.session == "":
 		return badRequest("%s answers about a session: log in with the user name session=NAME", controlHost)
 	}
+	page, err := pageOf(r, &u)
+	if err != nil {
+		return err
+	}
+	if r.Method == http.MethodPost && r.URL.Path == "/turn" {
+		if err := g.awaitTurn(r.Context(), u, page); err != nil {
+			return err
+		}
+	}
 	s := g.router.Session(route.Request{Selector: u.selector, Session: u.owner.Scope(u.session)})
 	l, failure := s.State()
-	if r.Method != http.MethodGet || r.URL.Path != "/" {
+	state := sessionState{Session: u.session, LastFailure: failure, Paced: s.Paces()}
+	if call := r.Method + " " + r.URL.Path; call != "GET /" && call != "POST /turn" {
 		if err := takeReport(r, u, s); err != nil {
 			return err
 		}
 	}
-	state := sessionState{Session: u.session, LastFailure: failure}
 	if l.ID != "" {
 		state.Proxy, state.LeaseID, state.Target = l.Proxy.FullName(), l.ID, l.Target
 	}
@@ -55,6 +71,44 @@ func (g *Gateway) serveControl(w http.ResponseWriter, r *http.Request, u user) e
 	return nil
 }
 
+// pageOf returns the host that a call names, if any. It sets the target of the user to the one that the call is about, or to "".
+func pageOf(r *http.Request, u *user) (address, error) {
+	query := r.URL.Query()
+	target, named := strings.ToLower(query.Get("target")), &url.URL{Host: query.Get("host")}
+	page := address{destination.Canonical(named.Hostname()), 443}
+	if port, err := strconv.ParseUint(named.Port(), 10, 16); err == nil {
+		page.port = uint16(port)
+	}
+	switch {
+	case len(target) > maxValue:
+		return page, badRequest("target must have at most %d bytes", maxValue)
+	case named.Host != "" && !destination.IsName(page.host) && net.ParseIP(page.host) == nil:
+		return page, badRequest("host must be a host name in ASCII, such as www.example.com, not %.80q", named.Host)
+	}
+	u.target = cmp.Or(target, u.target)
+	if u.target == "" && page.host != "" {
+		u.target = page.domain()
+	}
+	return page, nil
+}
+
+// awaitTurn waits until the session of a user may load a page.
+func (g *Gateway) awaitTurn(ctx context.Context, u user, page address) error {
+	if page.host == "" {
+		return badRequest("name the host of the page, as in /turn?host=www.example.com")
+	}
+	r, err := g.router.Begin(u.request(page))
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	inspected := g.inspector.inspects(page.host) && !g.relaysBrowsersTo(page.host)
+	if err := r.AwaitTurn(ctx, page.String(), inspected); err != nil {
+		return g.routeRefusal(&visit{Route: r, user: u}, err, ctx.Err() != nil)
+	}
+	return nil
+}
+
 // fromPage reports whether a web page has caused a request. A page must not report its own proxy.
 func fromPage(h http.Header) bool {
 	return h["Origin"] != nil || !slices.Contains([]string{"", "none", "same-origin"}, h.Get("Sec-Fetch-Site"))
@@ -62,17 +116,14 @@ func fromPage(h http.Header) bool {
 
 func takeReport(r *http.Request, u user, s *route.Session) error {
 	outcome := lease.Outcome(strings.TrimPrefix(r.URL.Path, "/"))
-	target := strings.ToLower(r.URL.Query().Get("target"))
 	retryAfter := quota.RetryAfter(r.Header, time.Now())
 	switch {
 	case r.Method != http.MethodPost || !slices.Contains([]lease.Outcome{lease.Banned, lease.RateLimited, lease.Failed, lease.OK}, outcome):
-		return &refusal{status: http.StatusNotFound, kind: "http_request_error", text: "use GET /, or POST /banned, /rate_limited, /failed or /ok"}
+		return &refusal{status: http.StatusNotFound, kind: "http_request_error", text: "use GET /, or POST /turn, /banned, /rate_limited, /failed or /ok"}
 	case retryAfter == 0 && r.Header.Get("Retry-After") != "":
 		return badRequest("Retry-After must be seconds or an HTTP date")
-	case len(target) > maxValue:
-		return badRequest("target must have at most %d bytes", maxValue)
 	}
-	switch err := s.Report(u.name(), lease.Report{Outcome: outcome, Target: cmp.Or(target, u.target), RetryAfter: retryAfter}); {
+	switch err := s.Report(u.name(), lease.Report{Outcome: outcome, Target: u.target, RetryAfter: retryAfter}); {
 	case errors.Is(err, route.ErrNoLease):
 		return &refusal{status: http.StatusConflict, kind: "http_request_error", text: err.Error()}
 	case err != nil:

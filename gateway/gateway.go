@@ -39,6 +39,7 @@ const (
 type Gateway struct {
 	cfg       Config
 	allowed   destination.List
+	denied    destination.Hosts
 	inspector *inspector
 	router    *route.Router
 	tracer    *spans.Tracer // or nil
@@ -66,13 +67,14 @@ type Gateway struct {
 // New makes a gateway. The error names everything that is wrong with the configuration.
 func New(c Config) (*Gateway, error) {
 	allowed, err := destination.ParseList("gateway: AllowedDestinations", c.AllowedDestinations)
+	denied, denyErr := destination.ParseHosts("gateway: Deny", c.Deny)
 	inspector, inspectErr := newInspector(c)
-	if err := errors.Join(c.validate(), err, inspectErr); err != nil {
+	if err := errors.Join(c.validate(), err, denyErr, inspectErr); err != nil {
 		return nil, err
 	}
 	recorder := c.Recorder // without one, the router need not read open connections
 	c = c.withDefaults()
-	g := &Gateway{cfg: c, allowed: allowed, slots: make(chan struct{}, c.MaxConnections), inspector: inspector}
+	g := &Gateway{cfg: c, allowed: allowed, denied: denied, slots: make(chan struct{}, c.MaxConnections), inspector: inspector}
 	g.inspector.exempt.log, g.inspector.exempt.listener = c.Logger, c.OnObstacle
 	g.workers = workers.New()
 	routing := c.routing()

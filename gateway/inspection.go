@@ -67,7 +67,7 @@ func (in *inspection) tunnelAnswered(proxy string) {
 	exemption := in.exemptions.trials.noteAnswered(in.pairing, proxy)
 	if exemption > 0 {
 		in.exemptions.known.Put(in.pairing, unfit, exemption)
-		in.announce(ObstacleProtocol, "the site has not answered the gateway, but answers the client's own TLS")
+		in.announce(ObstacleProtocol, "the site has not answered the TLS fingerprint of the gateway, but answers that of the client")
 	}
 }
 

@@ -54,6 +54,9 @@ func (g *Gateway) send(w http.ResponseWriter, req *http.Request, u user, to addr
 	if err != nil {
 		return err
 	}
+	if g.cfg.LogURLs {
+		v.url = loggedURL(req.URL)
+	}
 	defer g.end(&v)
 	g.plain.ServeHTTP(w, req.WithContext(context.WithValue(ctx, visitKey{}, &v)))
 	return nil

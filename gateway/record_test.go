@@ -69,7 +69,7 @@ func TestEachRequestIsRecordedOnce(t *testing.T) {
 		f.equal("bytes", o.bytes.Load(), total.Sent+total.Received)
 		f.equal("counted as a tunnel", total.Tunneled == 1, request == connect)
 		total.Sent, total.Received, total.Tunneled = 0, 0, 0
-		f.equal("counts", total, traffic.Counts{Requests: 3, Successes: 1, Unserved: 1, Retries: 1, Bans: 1})
+		f.equal("counts", total, traffic.Counts{Requests: 3, Successes: 1, Unserved: 1, Retries: 1, Bans: 1, FailedAtProxy: 1})
 		f.equal("attempts of a", o.ledger.Proxy("default/a").Attempts(), 1)
 	}, o.observe)
 }

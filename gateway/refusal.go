@@ -127,6 +127,9 @@ func refusalOf(err error) *refusal {
 	if r, ok := errors.AsType[*refusal](err); ok {
 		return r
 	}
+	if errors.Is(err, lease.ErrSelectorConflict) {
+		return badRequest("%s", strings.TrimPrefix(err.Error(), "lease: "))
+	}
 	r := &refusal{status: http.StatusServiceUnavailable, kind: "destination_unavailable", text: strings.TrimPrefix(err.Error(), "lease: ")}
 	if held, ok := errors.AsType[*route.HeldError](err); ok {
 		r.retryAfter = held.RetryAfter

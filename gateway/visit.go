@@ -20,6 +20,7 @@ type visit struct {
 	user   user
 	to     address
 	tunnel bool
+	url    string     // empty unless it is logged
 	span   trace.Span // or nil
 }
 
@@ -56,7 +57,7 @@ func (g *Gateway) end(v *visit) {
 	if v.span != nil {
 		spans.End(v.span, r)
 	}
-	g.record(r)
+	g.record(r, v.url)
 }
 
 // describe adds what only the gateway knows about a request.
@@ -68,9 +69,9 @@ func (v *visit) describe(r traffic.Request) traffic.Request {
 	return r
 }
 
-func (g *Gateway) record(r traffic.Request) {
+func (g *Gateway) record(r traffic.Request, url string) {
 	g.cfg.Recorder.Ended(r)
-	g.accessLog.add(r)
+	g.accessLog.add(r, url)
 }
 
 // recordRejection records a refusal, unless its visit does.
@@ -78,7 +79,7 @@ func (g *Gateway) recordRejection(c *client, r *refusal) {
 	if !r.routed {
 		about := r.about
 		about.Client, about.Address, about.Result, about.Refusal = cmp.Or(about.Client, c.address), c.address, traffic.Rejected, r.reason()
-		g.record(about)
+		g.record(about, "")
 	}
 }
 

@@ -51,7 +51,10 @@ func (m *Memory) Acquire(ctx context.Context, r Request) (Grant, error) {
 	if len(r.Exclude) > 0 {
 		r.Exclude = slices.Compact(slices.Sorted(slices.Values(r.Exclude)))
 	}
-	keyed := request{r, m.keyOf(r.Target, r.Part)}
+	keyed, err := m.applyRule(r)
+	if err != nil {
+		return Grant{}, err
+	}
 	recent := m.activity.note(false, int(m.stale.proxies.Load()))
 	a := m.resolve(ctx, &keyed)
 	if a.err != nil {
@@ -65,14 +68,16 @@ func (m *Memory) Acquire(ctx context.Context, r Request) (Grant, error) {
 	return m.confirm(ctx, a, r.Transient)
 }
 
-// keyOf returns the key for a request. Only a part depends on the rules, so other requests are spared the lock.
-func (m *Memory) keyOf(target, part string) targetKey {
-	if part == "" {
-		return targetKey(target)
+// applyRule returns a request with its key and the selector of its rule. Most requests depend on no rule, and are spared the lock.
+func (m *Memory) applyRule(r Request) (_ request, err error) {
+	if r.Part == "" && !m.rules.selects.Load() {
+		return request{r, targetKey(r.Target)}, nil
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.rules.keyOf(target, part)
+	key := m.rules.keyOf(r.Target, r.Part)
+	r.Selector, err = m.rules.of(key).narrow(r.Selector)
+	return request{r, key}, err
 }
 
 // resolve returns the result of a request, after its waits for a free proxy and for the probes of stale ones.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/limit"
 	"github.com/proxyfleet/fleet/lease/internal/index"
 )
 
@@ -237,7 +238,21 @@ func (m *Memory) Paces() []LearnedPace {
 	m.mu.Lock()
 	all := m.throttle.learned(m.advance())
 	m.unlock()
-	return tightestParts(all)
+	return tightestParts(slices.Collect(maps.Values(all)))
+}
+
+// PacesOf returns what the store has learned about each part of a target, by Request.Part.
+func (m *Memory) PacesOf(target string) map[string]LearnedPace {
+	m.mu.Lock()
+	all := m.throttle.learned(m.advance())
+	m.unlock()
+	parts := map[string]LearnedPace{}
+	for key, p := range all {
+		if name, part := limit.Split(key.String()); name == target {
+			parts[part] = p
+		}
+	}
+	return parts
 }
 
 // Demand returns the requests that wait for an expected proxy, and those that were refused for lack of one since the last call.

@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 	"unicode/utf8"
 
@@ -49,6 +50,9 @@ type Rule struct {
 	Blocked Signs
 	// Repeat says which requests may be sent more than once. Defaults to [RepeatDefault].
 	Repeat Repeat
+	// Selector lists the attributes that the proxies for the target must have, as in "country=DE,kind=residential". Request.Selector
+	// narrows it further. Defaults to all proxies.
+	Selector string
 }
 
 // Pace is how a store answers reports of [RateLimited], and other reports with Report.Detected.
@@ -105,6 +109,8 @@ func ValidateRules(rules []Rule) error {
 		check(slices.Contains([]Pace{"", PaceAuto, PaceFixed}, r.Pace), "pace: must be auto or fixed, not %.64q", r.Pace)
 		check(slices.Contains([]Repeat{"", RepeatNone, RepeatDefault, RepeatGET, RepeatPOST}, r.Repeat),
 			"repeat: must be none, default, get or post, not %.64q", r.Repeat)
+		_, selects := parseSelector(r.Selector)
+		check(selects, "selector: must have names with one value each, without commas, as in country=DE, not %.64q", r.Selector)
 		check(r.MaxPerProxy >= 0, "maxPerProxy: must not be negative")
 		check(unsetOrWithin(r.Interval, 0, maxRuleTime), "interval: must be between 0 and a year, not %v", r.Interval)
 		check(unsetOrWithin(r.Rate, minRate, maxRate), "rate: must be %v to %v per second, not %v", minRate, maxRate, r.Rate)
@@ -128,8 +134,9 @@ func unsetOrWithin[T time.Duration | float64](v, low, high T) bool {
 // rule is a Rule with its defaults filled in.
 type rule struct {
 	Rule
-	order *order // nil for the store's policy; rules with equal policies share it, and thereby their lanes
-	stats TargetStats
+	order    *order // nil for the store's policy; rules with equal policies share it, and thereby their lanes
+	stats    TargetStats
+	selector map[string]string // or nil
 
 	ownCooldown bool // the operator has set Cooldown
 }
@@ -167,10 +174,11 @@ func (r *rule) mayBackOffForBan(ban report) bool {
 type ruleSet struct {
 	// These fields never change, so they may be read without the store's lock.
 	config       *Config
-	ownWindow    bool   // the configuration has set CooldownWindow
-	unmatched    *rule  // for targets without a rule
-	spread       *order // for Request.Spread; nil if the configuration names a policy
-	chooserOrder *order // nil unless the policy of the configuration is a Chooser
+	ownWindow    bool         // the configuration has set CooldownWindow
+	unmatched    *rule        // for targets without a rule
+	spread       *order       // for Request.Spread; nil if the configuration names a policy
+	chooserOrder *order       // nil unless the policy of the configuration is a Chooser
+	selects      *atomic.Bool // any rule has a selector
 
 	byName   map[string]*rule
 	bySuffix map[string]*rule // without "*."
@@ -178,7 +186,7 @@ type ruleSet struct {
 
 // newRuleSet returns the rules of a configuration. given is the same one before its defaults were filled in.
 func newRuleSet(c *Config, given Config) ruleSet {
-	s := ruleSet{config: c, ownWindow: given.CooldownWindow != 0}
+	s := ruleSet{config: c, ownWindow: given.CooldownWindow != 0, selects: new(atomic.Bool)}
 	s.unmatched = s.newRule(Rule{})
 	if given.Policy == nil {
 		s.spread = newOrder(c.rotation(), -1) // Rules number their orders from 0.
@@ -247,7 +255,9 @@ func (s *ruleSet) compile(rules []Rule) map[string]*rule {
 // replace puts compiled rules in force. Each keeps the statistics of the rule that has had its name.
 func (s *ruleSet) replace(byName map[string]*rule) {
 	s.bySuffix = map[string]*rule{}
+	selects := false
 	for name, r := range byName {
+		selects = selects || r.selector != nil
 		if old := s.byName[name]; old != nil {
 			r.stats = old.stats
 		}
@@ -256,6 +266,7 @@ func (s *ruleSet) replace(byName map[string]*rule) {
 		}
 	}
 	s.byName = byName
+	s.selects.Store(selects)
 }
 
 func (s *ruleSet) newRule(r Rule) *rule {
@@ -267,7 +278,8 @@ func (s *ruleSet) newRule(r Rule) *rule {
 	r.MaxCooldown = cmp.Or(r.MaxCooldown, max(c.MaxCooldown, r.Cooldown))
 	r.Cooldown = cmp.Or(r.Cooldown, min(c.CooldownWindow, r.MaxCooldown))
 	r.CooldownFactor = cmp.Or(r.CooldownFactor, c.CooldownFactor)
-	return &rule{Rule: r, stats: TargetStats{Name: r.Name}, ownCooldown: ownCooldown}
+	selector, _ := parseSelector(r.Selector)
+	return &rule{Rule: r, selector: selector, stats: TargetStats{Name: r.Name}, ownCooldown: ownCooldown}
 }
 
 // chooserFor returns the policy of a target if that is a [Chooser], or else nil.

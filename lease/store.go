@@ -40,7 +40,7 @@ type Store interface {
 	// A store need not wait for quotas that stay spent much longer.
 	//
 	// If no proxy that matches is free, the error is a [*NoMatch], which says why; the caller tries again later, or asks for
-	// less. [ErrTTL], [ErrRequestMismatch] and [ErrNotSupported] mean that repeating the request cannot help.
+	// less. [ErrTTL], [ErrRequestMismatch], [ErrSelectorConflict] and [ErrNotSupported] mean that repeating the request cannot help.
 	Acquire(ctx context.Context, r Request) (Grant, error)
 
 	// Renew makes an open lease last for ttl from now, even if that shortens it. A ttl of 0 reuses the lease's TTL.
@@ -248,6 +248,8 @@ var (
 	ErrInvalidResult = errors.New("lease: unknown outcome")
 	// ErrRequestMismatch means that the request's ID belongs to another request, whose lease is still open.
 	ErrRequestMismatch = errors.New("lease: request ID is in use for another request")
+	// ErrSelectorConflict means that the request selects another value of an attribute than the rule of its target does.
+	ErrSelectorConflict = errors.New("lease: the selector of the request contradicts the rule of its target")
 	// ErrNotSupported means that the store cannot do what the request asks for.
 	ErrNotSupported = errors.New("lease: not supported by this store")
 	// ErrNotReady means that the store does not serve leases now, because another process does or its log has failed. The caller
@@ -269,7 +271,8 @@ type Pacer interface {
 	// A call that directly follows one whose wait has passed should continue in its place.
 	//
 	// The error is a [*NoMatch] once wait has passed, or immediately, with InCooldown, if a ban or rate limit of the proxy outlasts
-	// the wait. It is [ErrNotSupported] if a remote store is too old; the caller then does not pace. Others are those of Renew.
+	// the wait, or if Rule.Selector excludes the proxy.
+	// It is [ErrNotSupported] if a remote store is too old; the caller then does not pace. Others are those of Renew.
 	// [ErrProxyGone] may also mean, whether the target is paced or not, that the session of the lease has moved to another proxy.
 	Admit(ctx context.Context, id, target string, wait time.Duration) (paced bool, err error)
 }

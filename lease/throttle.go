@@ -331,7 +331,8 @@ func (t *throttle) setReach(part targetKey, text string, now time.Time) {
 }
 
 // learned returns the paces of the regular proxies, one for each part of a target, in any order.
-func (t *throttle) learned(now time.Time) (all []LearnedPace) {
+func (t *throttle) learned(now time.Time) map[targetKey]LearnedPace {
+	all := map[targetKey]LearnedPace{}
 	for _, s := range t.paces.Summaries(now) {
 		key := targetKey(s.Target)
 		if key.isForFallbacks() {
@@ -341,7 +342,7 @@ func (t *throttle) learned(now time.Time) (all []LearnedPace) {
 		if s.Interval > 0 {
 			p.Interval = max(t.rules.of(key).Interval, s.Interval)
 		}
-		all = append(all, p)
+		all[key] = p
 	}
 	return all
 }

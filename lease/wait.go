@@ -141,6 +141,9 @@ func (m *Memory) queueTurn(id, target string, wait time.Duration) (*waiter, erro
 	if h.superseded(m.members, key, now) {
 		return nil, errSessionMoved
 	}
+	if !m.rules.of(key).allows(h) {
+		return nil, &NoMatch{Considered: 1, InCooldown: 1} // as for a ban, only another lease can help
+	}
 	if !m.throttle.isPaced(h.proxy, key, now) {
 		return nil, nil
 	}

@@ -19,6 +19,8 @@ import (
 // "example.com,interval=200ms,maxPerProxy=2". The warning is set if clients with their default settings never match the name,
 // or if a sign is unlikely to match as it is written.
 //
+// A selector has one field for each attribute, as in "example.com,selector=country=DE,selector=kind=residential".
+//
 // The values of blockedHeader, blockedRedirect and blockedText may have spaces, commas and equals signs. Such a value ends before
 // the next ",WORD=", unless it is in double quotes, with the escapes of Go.
 func ParseRule(text string) (rule lease.Rule, warning string, err error) {
@@ -71,6 +73,12 @@ func ruleFields(line string) (map[string]any, error) {
 		name, rest, _ = strings.Cut(strings.TrimSpace(rest), "=")
 		isText := slices.Contains([]string{headerSign, redirectSign, textSign}, name)
 		value, rest = cutValue(rest, isText)
+		if name == "selector" {
+			if err := addToSelector(fields, value); err != nil {
+				return nil, err
+			}
+			continue
+		}
 		if value == "" || !isText && holdsFields(name, value) || fields[name] != nil {
 			return nil, errors.New("want NAME,FIELD=VALUE,... with each field once, such as example.com,interval=200ms")
 		}
@@ -80,6 +88,20 @@ func ruleFields(line string) (map[string]any, error) {
 		}
 	}
 	return fields, nil
+}
+
+func addToSelector(fields map[string]any, pair string) error {
+	selector, ok := fields["selector"].(map[string]any)
+	if !ok {
+		selector = map[string]any{}
+		fields["selector"] = selector
+	}
+	name, value, _ := strings.Cut(pair, "=")
+	if value == "" || selector[name] != nil {
+		return errors.New("selector: want selector=NAME=VALUE with each name once, such as selector=country=DE")
+	}
+	selector[name] = value
+	return nil
 }
 
 // holdsFields reports whether a value has further fields after a wrong separator. A misspelt name is left to its warning.

@@ -2,7 +2,9 @@ package manifest
 
 import (
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/proxyfleet/fleet/lease"
@@ -47,6 +49,9 @@ type Target struct {
 	// Repeat says which requests may be sent more than once: none, default, get to hedge every slow GET, or post to retry POSTs too.
 	// Defaults to default.
 	Repeat string `json:"repeat,omitempty"`
+	// Selector has the attributes that the proxies for the target must have, as in {country: DE}. A request's own selector narrows it.
+	// Defaults to all proxies.
+	Selector *map[string]string `json:"selector,omitempty"` // a pointer keeps the struct comparable
 }
 
 // Rules returns the targets as rules for a lease store.
@@ -59,10 +64,26 @@ func (c *Configuration) Rules() []lease.Rule {
 			Cooldown: time.Duration(t.Cooldown), CooldownFactor: t.CooldownFactor, MaxCooldown: time.Duration(t.MaxCooldown),
 			IgnoreRetryAfter: t.RetryAfter == "ignore", Policy: policy, CountLeases: t.Count == "leases", Pace: lease.Pace(t.Pace),
 			Blocked: lease.Signs{Status: t.BlockedStatus, Header: t.BlockedHeader, Redirect: t.BlockedRedirect, Text: t.BlockedText},
-			Repeat:  lease.Repeat(t.Repeat),
+			Repeat:  lease.Repeat(t.Repeat), Selector: t.selectorText(),
 		})
 	}
 	return rules
+}
+
+// selectorText returns the selector as in [lease.Rule]. A comma or an equals sign that would change its meaning makes it invalid.
+func (t *Target) selectorText() string {
+	if t.Selector == nil {
+		return ""
+	}
+	var pairs []string
+	for _, name := range slices.Sorted(maps.Keys(*t.Selector)) {
+		pair := name + "=" + (*t.Selector)[name]
+		if strings.Contains(name, "=") || strings.Contains(pair, ",") {
+			pair += ","
+		}
+		pairs = append(pairs, pair)
+	}
+	return strings.Join(pairs, ",")
 }
 
 func (c *Configuration) validateTargets() (problems []error) {

@@ -36,6 +36,22 @@ func TestTargetBecomesRule(t *testing.T) {
 	}
 }
 
+func TestSelectorOfARule(t *testing.T) {
+	const want = "country=DE,kind=home"
+	set, err := loadTarget(t, "name: a.test, selector: {kind: home, country: DE}")
+	if err != nil || set.Configuration.Rules()[0].Selector != want {
+		t.Errorf("from a document: %v", err)
+	}
+	if rule, _, err := manifest.ParseRule("a.test,selector=kind=home,interval=1s,selector=country=DE"); err != nil || rule.Selector != want {
+		t.Errorf("from a line: %+v, %v", rule, err)
+	}
+	for _, bad := range []string{`{kind: "a,b=c"}`, `{kind: ""}`, `{"a=b": c}`, `DE`} {
+		if _, err := loadTarget(t, "name: a.test, selector: "+bad); !strings.Contains(fmt.Sprint(err), "targets[0].selector") {
+			t.Errorf("%s: got %v", bad, err)
+		}
+	}
+}
+
 func TestInvalidTarget(t *testing.T) {
 	_, err := loadTarget(t, "rate: -1, retryAfter: maybe, policy: best")
 	for _, field := range []string{"name", "rate", "retryAfter", "policy"} {

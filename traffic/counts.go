@@ -33,6 +33,14 @@ type Counts struct {
 	WaitMillis int64 `json:"waitMillis"`
 	// Pageless are the successes whose status is that of a redirect or of a client error, such as 301, 401 or 404.
 	Pageless int64 `json:"pageless,omitempty"`
+	// Assets are the other successes that are images, scripts, styles or fonts.
+	Assets int64 `json:"assets,omitempty"`
+	// Reported are the pages that clients have loaded through tunnels, and reported to a gateway. Requests do not include them.
+	Reported int64 `json:"reported,omitempty"`
+	// FailedAtSite are the requests that have ended with a refusal or an error of the site. FailedAtProxy are those that have not got
+	// through, or have broken off.
+	FailedAtSite  int64 `json:"failedAtSite,omitempty"`
+	FailedAtProxy int64 `json:"failedAtProxy,omitempty"`
 }
 
 // Plus returns the sum of two counts.
@@ -40,15 +48,16 @@ func (c Counts) Plus(d Counts) Counts {
 	return Counts{
 		c.Requests + d.Requests, c.Successes + d.Successes, c.Tunneled + d.Tunneled, c.Unserved + d.Unserved, c.Retries + d.Retries,
 		c.Bans + d.Bans, c.RateLimits + d.RateLimits, c.Sent + d.Sent, c.Received + d.Received, c.WaitMillis + d.WaitMillis,
-		c.Pageless + d.Pageless,
+		c.Pageless + d.Pageless, c.Assets + d.Assets, c.Reported + d.Reported, c.FailedAtSite + d.FailedAtSite, c.FailedAtProxy + d.FailedAtProxy,
 	}
 }
 
 // Attempts returns how often a proxy was tried.
 func (c Counts) Attempts() int64 { return c.Requests - c.Unserved + c.Retries }
 
-// Pages returns how many requests are known to have got a page: the successes outside of tunnels with status 2xx or 304.
-func (c Counts) Pages() int64 { return c.Successes - c.Tunneled - c.Pageless }
+// Pages returns how many pages are known to have arrived: the reported ones, and the successes outside of tunnels with status 2xx or
+// 304 that are no assets.
+func (c Counts) Pages() int64 { return c.Successes - c.Tunneled - c.Pageless - c.Assets + c.Reported }
 
 // Key says what was counted.
 type Key struct {

@@ -20,7 +20,7 @@ const (
 	Broken Result = "broken"
 	// NoProxy means that there was no lease.
 	NoProxy Result = "no_proxy"
-	// Canceled means that the client or the gateway has given up.
+	// Canceled means that the client or the gateway has given up. [Counts] leave out assets, and tunnels that were given up at once.
 	Canceled Result = "canceled"
 	// Unused means that the client has sent nothing through its tunnel. [Counts] have only its bytes.
 	Unused Result = "unused"

@@ -89,6 +89,8 @@ func (e *APIError) meaning(said wire.NoMatch) error {
 		return lease.ErrInvalidResult
 	case wire.RequestMismatch:
 		return lease.ErrRequestMismatch
+	case wire.SelectorConflict:
+		return lease.ErrSelectorConflict
 	case wire.NotSupported:
 		return lease.ErrNotSupported
 	case wire.NotReady:

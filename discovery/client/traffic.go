@@ -50,6 +50,10 @@ func (c *Client) DeliverTraffic(ctx context.Context, b traffic.Batch) (traffic.R
 // withoutDetails returns a batch that a server of 0.6.0 accepts.
 func withoutDetails(b traffic.Batch) traffic.Batch {
 	b.Entries, b.Observations = slices.Clone(b.Entries), slices.Clone(b.Observations)
+	for i := range b.Entries {
+		c := &b.Entries[i].Counts
+		c.Assets, c.Reported, c.FailedAtSite, c.FailedAtProxy = 0, 0, 0, 0
+	}
 	for i := range b.Observations {
 		b.Observations[i].Host = ""
 		b.Observations[i].Suspect.OfProxy = false

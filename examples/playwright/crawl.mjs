@@ -7,7 +7,7 @@ import { randomUUID } from 'node:crypto';
 import { chromium } from 'playwright-core';
 
 const workers = 2;
-const attempts = 4; // for each page
+const attempts = (outcome) => (outcome === 'rate_limited' ? 20 : 4); // for each page; the gateway needs some 429s to learn a pace
 const reports = { 403: 'banned', 429: 'rate_limited' };
 
 const gateway = new URL(process.env.https_proxy);
@@ -41,20 +41,29 @@ async function visit(page, url) {
   }
 }
 
+// tell calls the gateway about a page, as the session of the context.
+function tell(context, what, url) {
+  return context.request.post(`http://proxyfleet.invalid/${what}`, { params: { host: new URL(url).host } });
+}
+
 async function work(urls) {
   let page;
   for (const url of urls) {
     for (let attempt = 1; ; attempt++) {
       page ??= await newSession();
-      const outcome = await visit(page, url);
       const context = page.context();
+      // The gateway cannot see the requests inside TLS. So the crawler waits for its turn, and reports the result.
+      const turn = await tell(context, 'turn', url);
+      const outcome = turn.ok() ? await visit(page, url) : (await turn.text()).trim();
       if (outcome !== 'ok') await page.close(); // or it would send its cookies from the next address
-      // The gateway cannot see the answers inside TLS. It learns the limit of the site from these reports.
-      await context.request.post(`http://proxyfleet.invalid/${outcome}`);
+      const report = turn.ok() && (await tell(context, outcome, url));
+      // At a site with a rate limit, a new session gets the first address that is free. Keep the session if you need its cookies.
+      if (outcome !== 'ok' || !report.ok() || (await report.json()).paced) {
+        await context.close();
+        page = undefined;
+      }
       if (outcome === 'ok') break;
-      await context.close();
-      page = undefined;
-      if (attempt === attempts) {
+      if (attempt >= attempts(outcome)) {
         console.error(`giving up on ${url}: ${outcome}`);
         process.exitCode = 1;
         break;

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/limit"
 	"github.com/proxyfleet/fleet/internal/tables"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/traffic"
@@ -109,7 +110,9 @@ func (j *Journal) Reported(proxy *lease.Candidate, report lease.Report, sent tim
 	}
 	j.update(report.Target, func(r *record, now time.Time) {
 		p, t, ok := r.pair(proxy.Key, now), r.current(), report.Outcome == lease.OK
-		if !proxy.Endpoint.Rotating {
+		asset := strings.HasPrefix(report.Part, limit.AssetPart)
+		r.limitsAssets = r.limitsAssets || (asset && !ok)
+		if !proxy.Endpoint.Rotating && (!asset || r.limitsAssets) { // assets without a limit would hide that of the pages
 			r.scope.add(answer{proxy: proxy.Key, sent: sent, served: ok, servedBefore: p.served[reported]}, now)
 		}
 		if ok {

@@ -42,6 +42,7 @@ type record struct {
 	series       [witnesses]Series
 	number       [witnesses]int // of the series, to count each proxy once
 	scope        scope
+	limitsAssets bool // it has refused one
 	inspected    Inspected
 	moves        Moves
 	movedAt      time.Time

@@ -5,6 +5,13 @@ import "strings"
 // partMark separates a target from the name of one of its parts.
 const partMark = " part:"
 
+const (
+	// AssetPart names the part of a target that has its images, scripts, styles and fonts.
+	AssetPart = "assets"
+	// OutsideMark follows the name of a part for the requests that its limit has not been seen to cover.
+	OutsideMark = "+"
+)
+
 // Part returns the key of a part of a target, such as a host with its own quota. The part without a name has that of the target.
 func Part(target, name string) string {
 	if name == "" || target == "" {

@@ -126,5 +126,6 @@ func errorCodes() map[string]error {
 	return map[string]error{
 		"unknown": lease.ErrUnknown, "proxy_gone": lease.ErrProxyGone, "ttl": lease.ErrTTL, "invalid_result": lease.ErrInvalidResult,
 		"request_mismatch": lease.ErrRequestMismatch, "not_supported": lease.ErrNotSupported, "not_ready": lease.ErrNotReady,
+		"selector_conflict": lease.ErrSelectorConflict,
 	}
 }

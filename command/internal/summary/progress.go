@@ -16,7 +16,7 @@ func (c Crawl) Progress(elapsed time.Duration) string {
 		total = total.Plus(t.Total)
 	}
 	var parts []string
-	if total.Tunneled == 0 || total.Successes > total.Tunneled {
+	if total.Tunneled == 0 || total.Successes+total.Reported > total.Tunneled {
 		parts = append(parts, count(total.Pages(), "page"), count(total.Bans+total.RateLimits, "refusal"))
 	}
 	if total.Tunneled > 0 {

@@ -18,6 +18,9 @@ import (
 // maxSites is the number of sites that have a row of their own.
 const maxSites = 10
 
+// maxHeavy is the number of sites that have one for their bytes, whatever their requests.
+const maxHeavy = 3
+
 // Crawl is what a fleet knows of its targets.
 type Crawl struct {
 	Targets   []traffic.Row
@@ -50,6 +53,7 @@ func (c Crawl) columns() []column {
 		{"AT ONCE", func(r traffic.Row) any { return atOnce(c.learned(r.Name)) }, none},
 		{"QUOTA", func(r traffic.Row) any { return quota(c.learned(r.Name).Quota) }, none},
 		{"UNSERVED", func(r traffic.Row) any { return r.Total.Unserved }, "0"},
+		{"ASSETS", func(r traffic.Row) any { return r.Total.Assets }, "0"},
 	}
 }
 
@@ -86,10 +90,10 @@ func (c Crawl) printLimits(w io.Writer) {
 	printTable(w, names, []cells{used, allowed})
 }
 
-// seen returns a count that leaves out what has happened inside the tunnels of a site.
+// seen returns a count that leaves out what has happened inside the tunnels of a site, unless the client has reported that.
 func seen(n int64, r traffic.Row) string {
 	switch {
-	case r.Total.Tunneled == 0:
+	case r.Total.Tunneled == 0, r.Total.Reported > 0:
 		return fmt.Sprint(n)
 	case n == 0:
 		return "?"
@@ -97,11 +101,13 @@ func seen(n int64, r traffic.Row) string {
 	return fmt.Sprint(n, "+?")
 }
 
+// busiest returns the sites with the most requests and those with the most bytes, and then the sum of the others.
 func busiest(targets []traffic.Row) (rows []traffic.Row) {
+	heavy := heaviest(targets)
 	other := traffic.Row{Name: traffic.Other}
 	byRequests := func(a, b traffic.Row) int { return cmp.Compare(b.Total.Requests, a.Total.Requests) }
 	for _, t := range slices.SortedStableFunc(slices.Values(targets), byRequests) {
-		if len(rows) < maxSites && t.Name != traffic.Other {
+		if (len(rows) < maxSites || slices.Contains(heavy, t.Name)) && t.Name != traffic.Other {
 			rows = append(rows, t)
 		} else {
 			other.Total = other.Total.Plus(t.Total)
@@ -111,6 +117,21 @@ func busiest(targets []traffic.Row) (rows []traffic.Row) {
 		rows = append(rows, other)
 	}
 	return rows
+}
+
+// heaviest returns the names of the sites with the most bytes, if each has at least a twentieth of all.
+func heaviest(targets []traffic.Row) (names []string) {
+	bytes := func(r traffic.Row) int64 { return r.Total.Sent + r.Total.Received }
+	var total int64
+	for _, t := range targets {
+		total += bytes(t)
+	}
+	for _, t := range slices.SortedStableFunc(slices.Values(targets), func(a, b traffic.Row) int { return cmp.Compare(bytes(b), bytes(a)) }) {
+		if len(names) < maxHeavy && total > 0 && 20*bytes(t) >= total && t.Name != traffic.Other {
+			names = append(names, t.Name)
+		}
+	}
+	return names
 }
 
 // learned returns what the fleet has learned about a target, or the zero value.

@@ -179,3 +179,20 @@ func TestBroadCrawlHasTotalsByCause(t *testing.T) {
 		}
 	}
 }
+
+func TestReportedPagesAssetsAndHeavySites(t *testing.T) {
+	c := Crawl{Targets: []traffic.Row{
+		{Name: "browser.test", Total: traffic.Counts{Requests: 50, Successes: 50, Tunneled: 50, Reported: 12}},
+		{Name: "shop.test", Total: traffic.Counts{Requests: 726, Successes: 726, Assets: 702}},
+		{Name: "video.test", Total: traffic.Counts{Requests: 1, Successes: 1, Received: 9e6}},
+	}}
+	for i := range 20 {
+		c.Targets = append(c.Targets, traffic.Row{Name: fmt.Sprint(i, ".test"), Total: traffic.Counts{Requests: 5, Successes: 5, Received: 1000}})
+	}
+	got := printed(c)
+	for _, row := range []string{`browser.test +12 +0 +0 `, `shop.test +24 .* 702\n`, `video.test +1 .* 9.0 MB`} {
+		if !regexp.MustCompile(row).MatchString(got) {
+			t.Errorf("%s is missing in:\n%s", row, got)
+		}
+	}
+}

@@ -30,6 +30,11 @@ inspect:
   exceptHosts: []
   secretName: proxyfleet-ca
 
+# The hosts that the gateway answers with 403, such as "*.doubleclick.net", and a ConfigMap whose key "hosts" has a list of more.
+deny:
+  hosts: []
+  configMapName: ""
+
 # Gateways as a separate Deployment, behind the Service RELEASE-gateway. They share image, tls, inspect and the clients' tokens with
 # the replicas, and have no Kubernetes credentials.
 gateway:

@@ -31,8 +31,8 @@ type crawl struct {
 }
 
 type crawlTarget struct {
-	Name, Tone, State, Rate, Usable, Bytes string
-	Learned                                []string
+	Name, Href, Tone, State, Rate, Usable, Bytes string
+	Learned                                      []string
 }
 
 type worstProxy struct {
@@ -64,7 +64,7 @@ func (f *Fleet) crawl() (c crawl) {
 
 // figuresOf shows no share of successes, which would count block pages and the refusals in tunnels.
 func figuresOf(hour traffic.Counts) (all []figure) {
-	if hour.Tunneled == 0 || hour.Successes > hour.Tunneled {
+	if hour.Tunneled == 0 || hour.Successes+hour.Reported > hour.Tunneled {
 		all = append(all, figure{Name: "Pages, 1 h", Value: grouped(hour.Pages())})
 	}
 	if hour.Tunneled > 0 {
@@ -100,7 +100,7 @@ func (f *Fleet) crawlTargets(s traffic.Summary) (rows []crawlTarget) {
 		delete(recent, d.Target)
 		row := crawlTargetOf(d, c, f.Available.Healthy)
 		row.Learned = limitsOf(learned[d.Target])
-		if c.Successes > c.Tunneled {
+		if c.Successes+c.Reported > c.Tunneled {
 			row.Rate = grouped(int64(float64(c.Pages())/minutes + 0.5))
 		}
 		rows = append(rows, row)
@@ -120,7 +120,7 @@ func (f *Fleet) crawlTargets(s traffic.Summary) (rows []crawlTarget) {
 }
 
 func crawlTargetOf(d traffic.Diagnosis, c traffic.Counts, healthy int) crawlTarget {
-	t := crawlTarget{Name: clip(cmp.Or(d.Target, wire.NoTarget), maxName), Tone: toneOf(d.State), State: string(d.State)}
+	t := crawlTarget{Name: clip(cmp.Or(d.Target, wire.NoTarget), maxName), Href: targetHref(d.Target), Tone: toneOf(d.State), State: string(d.State)}
 	if c != (traffic.Counts{}) {
 		t.Bytes = amount.Bytes(c.Sent + c.Received)
 	}
@@ -146,12 +146,8 @@ func limitsOf(p lease.LearnedPace) (lines []string) {
 	if p.AtOnce > 0 {
 		lines = append(lines, "learned limit: "+grouped(p.AtOnce)+" at once per proxy")
 	}
-	if q := p.Quota; q.Limit > 0 {
-		line := "quota: " + grouped(q.Remaining) + " of " + grouped(q.Limit) + " left"
-		if q.Reset > 0 {
-			line += ", renewed in " + span(max(q.Reset, time.Second))
-		}
-		lines = append(lines, line)
+	if quota := quotaOf(p.Quota); quota != "" {
+		lines = append(lines, "quota: "+quota)
 	}
 	return lines
 }

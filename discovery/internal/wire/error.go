@@ -66,6 +66,7 @@ const (
 	NotSupported     = "not_supported"      // 501: this server or its lease store lacks the feature
 	ProxyGone        = "proxy_gone"         // 410: the proxy was deleted or replaced; acquire a new lease
 	RequestMismatch  = "request_mismatch"   // 422: the ID of the request belongs to a different one with an open lease
+	SelectorConflict = "selector_conflict"  // 400: the selector contradicts that of the rule of the target
 	Timeout          = "timeout"            // 503: the server gave up; try again
 	Unauthorized     = "unauthorized"       // 401: the token is missing or wrong; the message says which
 	UnknownLease     = "unknown_lease"      // 404: the lease has ended or never existed; acquire a new one

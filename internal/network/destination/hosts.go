@@ -16,13 +16,18 @@ func ParseHosts(field string, patterns []string) (Hosts, error) {
 	var problems []error
 	for _, given := range patterns {
 		pattern := Canonical(given)
-		name := strings.TrimPrefix(pattern, "*.")
-		if pattern != "*" && net.ParseIP(pattern) == nil && (!IsName(name) || name[0] == '.') {
+		if !IsPattern(pattern) {
 			problems = append(problems, fmt.Errorf("%s %.80q: want a host in ASCII without scheme and port, a suffix such as *.example.com, or *", field, given))
 		}
 		hosts[pattern] = true
 	}
 	return hosts, errors.Join(problems...)
+}
+
+// IsPattern reports whether a text is valid in [Hosts].
+func IsPattern(text string) bool {
+	name := strings.TrimPrefix(text, "*.")
+	return text == "*" || (IsName(name) && name[0] != '.') || net.ParseIP(text) != nil
 }
 
 // Has reports whether a pattern matches a host.

@@ -5,20 +5,17 @@ import (
 	"slices"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/limit"
 	"github.com/proxyfleet/fleet/internal/request/classify"
 	"github.com/proxyfleet/fleet/lease"
 )
 
 // A limit holds only where it was seen, so a target has parts. Each is a site of its own here, and has its own pace in the store.
-// Sections that state the same quota form a part (resource.go). The others form one more, until refusals single out a host or a
+// Sections that state the same quota form a part (resource.go). Of the others, assets form one and pages another, until refusals single out a host or a
 // section: that keeps the part with what it has learned, and the other requests move to a new one until they are refused too.
 
-const (
-	// outsideMark follows the name of a part for the requests outside its reach.
-	outsideMark = "+"
-	// provenAfter is how many refusals prove a reach. It doubles each time that other requests turn out to be limited too.
-	provenAfter = 8
-)
+// provenAfter is how many refusals prove a reach. It doubles each time that other requests turn out to be limited too.
+const provenAfter = 8
 
 // reach is the host or the section to which the limit of a site is confined. The zero value is the whole site.
 type reach struct {
@@ -64,11 +61,20 @@ func (v *Visit) Part() string {
 }
 
 func (v *Visit) part(now time.Time) string {
-	name, stated := v.h.quotas.part(v.quotaPlace(), now)
+	name, stated := v.group(now)
 	if s := v.target.site(name, now); !stated && s != nil && !s.reach.has(v.scope) {
-		return name + outsideMark
+		return name + limit.OutsideMark
 	}
 	return name
+}
+
+// group returns the part of a request before any reach divides it, and reports whether that is the part of a stated quota.
+func (v *Visit) group(now time.Time) (name string, stated bool) {
+	name, stated = v.h.quotas.part(v.quotaPlace(), now)
+	if v.asset && !stated {
+		name = limit.AssetPart
+	}
+	return name, stated
 }
 
 func (v *Visit) quotaPlace() quotaPlace { return quotaPlace{v.scope, v.target, v.Keys != ""} }
@@ -83,7 +89,7 @@ func (v *Visit) locate(now time.Time) {
 	if len(v.target.resources) == 0 {
 		v.useSite("", now) // the store may know its quota
 	}
-	name, _ := v.h.quotas.part(v.quotaPlace(), now)
+	name, _ := v.group(now)
 	v.useSite(name, now) // its reach decides on the part
 	s := v.useSite(v.part(now), now)
 	if s != v.site {
@@ -113,7 +119,7 @@ func (v *Visit) useSite(part string, now time.Time) *site {
 
 // adjustReach narrows or widens the reach of a limit after an answer. It returns the confirmed refusals, each with its part.
 func (v *Visit) adjustReach(a Answer, confirmed []Refusal, now time.Time) []Refusal {
-	name, stated := v.h.quotas.part(v.quotaPlace(), now)
+	name, stated := v.group(now)
 	s := v.target.site(name, now)
 	if stated || s == nil {
 		return confirmed

@@ -32,6 +32,8 @@ type Place struct {
 	URL string
 	// Home reports whether it is "/" without credentials, like a canary request.
 	Home bool
+	// Asset reports whether it is an image, a script, a style or a font.
+	Asset bool
 }
 
 // Visit is the part of a history that concerns one HTTP request. Unlike a tunnel, it has a caller, and shows how the site answers.
@@ -43,6 +45,7 @@ type Visit struct {
 	targetName string
 	client     digest
 	home       bool
+	asset      bool
 	site       *site
 	who        *caller   // what the site has answered its caller
 	begun      bool      // it has had an attempt

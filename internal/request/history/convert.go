@@ -34,14 +34,15 @@ func decodeKind(k protocol.Kind) classify.Kind {
 
 func encodeKeys(k Keys) protocol.Keys {
 	return protocol.Keys{
-		Target: k.Target, Host: k.Host, Section: k.Section, URL: k.URL, Home: k.Home, Location: k.Location, Classified: k.Classified,
+		Target: k.Target, Host: k.Host, Section: k.Section, URL: k.URL, Home: k.Home, Asset: k.Asset,
+		Location: k.Location, Classified: k.Classified,
 		Client: k.Client, Process: k.Process, Keys: k.Keys, Details: k.Details, Credentials: k.Credentials, Session: k.Session,
 	}
 }
 
 func decodeKeys(k *protocol.Keys) Keys {
 	return Keys{
-		Place:    blame.Place{Target: k.Target, Host: k.Host, Section: k.Section, URL: k.URL, Home: k.Home},
+		Place:    blame.Place{Target: k.Target, Host: k.Host, Section: k.Section, URL: k.URL, Home: k.Home, Asset: k.Asset},
 		Caller:   blame.Caller{Client: k.Client, Process: k.Process, Keys: k.Keys, Details: k.Details, Credentials: k.Credentials, Session: k.Session},
 		Location: k.Location, Classified: k.Classified,
 	}

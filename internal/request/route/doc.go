@@ -35,6 +35,7 @@
 //	fallbacks     when to ask for a fallback proxy
 //	exits         how the exits of rotating proxies behave
 //	signedLinks   which sites may bind their links to one address
+//	assetTable    which requests are for assets
 //	sessionTable  the sticky sessions of a gateway
 //	sender        opens transfers, with the classifier and the observer of their results
 //

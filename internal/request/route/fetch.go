@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/network/destination"
 	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/internal/request/classify"
 	"github.com/proxyfleet/fleet/internal/request/history"
@@ -21,6 +22,7 @@ type fetch struct {
 
 // newFetch opens a route for a request. content stands for its body.
 func newFetch(r *Route, req *http.Request, content string) fetch {
+	r.request.asset = r.router.assets.isAsset(req)
 	keys := historyKeys(&r.request, req, content)
 	keys.Classified = r.router.cfg.Classify != nil
 	r.request.http = req
@@ -51,6 +53,7 @@ func (f fetch) gaveUp(ctx context.Context) time.Duration {
 func (f fetch) conclude(p *reply, grace time.Duration, abort func()) {
 	p.last = true
 	f.record.noteResponse(p)
+	f.noteContent(p)
 	end := history.End{Attempts: f.attempts.forBlame(), GaveUp: f.gaveUp(p.request.Context()), Location: f.boundLocation(p)}
 	if f.visit.Compares() {
 		end.Retries = f.attempts.retryCost(f.wait.paused)
@@ -66,6 +69,17 @@ func (f fetch) conclude(p *reply, grace time.Duration, abort func()) {
 		blameRedirect(p)
 	}
 	f.affinity.afterRequest(p.failure == nil)
+}
+
+// noteContent tells the record whether a reply is an asset, and the session whether it is a page.
+func (f fetch) noteContent(p *reply) {
+	if p.resp == nil {
+		return
+	}
+	f.record.asset = f.router.assets.note(p.request, p.resp, f.request.asset)
+	if f.session != nil && !f.record.asset && (isHTML(p.resp) || !destination.IsBrowserService(p.request.URL.Hostname())) {
+		f.session.update(func() { f.session.pages.noteResponse(f.request.Target, isHTML(p.resp), p.attempt.result.IsRefusal()) })
+	}
 }
 
 // boundLocation returns the digest of a URL that the client should next ask for from the same address, or "". That is the destination

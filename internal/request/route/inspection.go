@@ -57,7 +57,7 @@ func (h *servedHosts) note(p *reply, result traffic.Result) string {
 	switch {
 	case result != traffic.OK, status >= http.StatusBadRequest:
 		return host
-	case p.origin.isCanary, !isPage(p.resp) && status != http.StatusNotModified:
+	case p.origin.isCanary, p.origin.asset, !isPage(p.resp) && status != http.StatusNotModified:
 		return ""
 	case isOpenToAll(p):
 		pages++

@@ -25,6 +25,7 @@ func historyKeys(r *Request, req *http.Request, content string) history.Keys {
 			Section: history.Digest(sectionOf(req.URL)),
 			URL:     history.Digest(cmp.Or(req.Method, http.MethodGet) + " " + address + " " + content),
 			Home:    req.URL.RequestURI() == "/" && keys == "" && cookies == "",
+			Asset:   r.asset,
 		},
 		Caller: blame.Caller{
 			Client:      r.Client,

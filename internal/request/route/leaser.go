@@ -84,6 +84,9 @@ func (s *sharedLeaser) admitted(ctx context.Context) (*keeper.Lease, error) {
 		if err != nil || (granted && l.Target == target) { // a grant has admitted its first request
 			return l, err
 		}
+		if s.needsNoTurn(l) {
+			return l, nil
+		}
 		s.session.presumeLastTunnelServed(l, s.request)
 		err = admit(ctx, s.visit, l, target, s.wait)
 		if err == nil {
@@ -94,6 +97,18 @@ func (s *sharedLeaser) admitted(ctx context.Context) (*keeper.Lease, error) {
 			return nil, err
 		}
 		s.session.leaveUnadmitted(l, target, err)
+	}
+}
+
+// needsNoTurn reports whether the request is for a page that has had its turn.
+func (s *sharedLeaser) needsNoTurn(l *keeper.Lease) bool {
+	switch r := s.request; {
+	case r.isTurn, r.asset:
+		return false
+	case r.http == nil:
+		return s.session.isLoading(l, r.Target)
+	default:
+		return s.session.spendTurn(l, r.Target)
 	}
 }
 

@@ -32,6 +32,7 @@ const (
 type tunnelTable struct {
 	relays forward.Tunnels
 	pauses recent.Map[string, time.Duration] // the longest after which a tunnel has gone on, by target
+	turns  recent.Map[string, bool]          // the targets for which a client takes turns itself
 	warned targetSet                         // the paced targets with tunnels of HTTP/2
 }
 
@@ -44,10 +45,11 @@ type liveTunnel struct {
 	table       *tunnelTable
 	stopWaiting context.CancelFunc // ends the wait of a request inside it
 
-	stopped atomic.Bool
-	overdue atomic.Bool  // its next request ends it
-	silent  atomic.Int64 // its silence at the last call of notePause
-	moved   atomic.Int64 // its bytes at that time
+	multiplexed atomic.Bool // its client has offered HTTP/2
+	stopped     atomic.Bool
+	overdue     atomic.Bool  // its next request ends it
+	silent      atomic.Int64 // its silence at the last call of notePause
+	moved       atomic.Int64 // its bytes at that time
 }
 
 func (t *liveTunnel) stop() {

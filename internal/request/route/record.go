@@ -21,6 +21,7 @@ type record struct {
 	result            traffic.Result
 	refusal           string
 	status            int
+	asset             bool // the response is one
 }
 
 // key returns the key of the last attempt, if there is one.
@@ -46,21 +47,43 @@ func (r *record) count(result traffic.Result) {
 		return
 	}
 	r.result = result
-	c := traffic.Counts{Requests: 1, WaitMillis: r.waited.Milliseconds()}
-	switch {
-	case result == traffic.OK && r.status == 0:
-		c.Successes, c.Tunneled = 1, 1
-	case result == traffic.OK && r.status >= http.StatusMultipleChoices && r.status != http.StatusNotModified:
-		c.Successes, c.Pageless = 1, 1
-	case result == traffic.OK:
-		c.Successes = 1
-	case result == traffic.NoProxy:
-		c.Unserved = 1
+	if result != traffic.Canceled || !r.isSpare() {
+		r.meter.Count(r.key(), r.counts())
 	}
-	r.meter.Count(r.key(), c)
 	if r.counted != nil {
 		r.counted()
 	}
+}
+
+// isSpare reports whether a client that abandons the request has lost no page. Browsers open connections in advance, and leave a page
+// before all its assets have arrived.
+func (r *record) isSpare() bool {
+	return r.request.asset || (r.request.http == nil && time.Since(r.began) < promptEnd)
+}
+
+func (r *record) counts() traffic.Counts {
+	c := traffic.Counts{Requests: 1, WaitMillis: r.waited.Milliseconds()}
+	switch r.result {
+	case traffic.OK:
+		c.Successes = 1
+	case traffic.Forbidden, traffic.RateLimited, traffic.SiteError:
+		c.FailedAtSite = 1
+	case traffic.Failed, traffic.Broken:
+		c.FailedAtProxy = 1
+	case traffic.NoProxy:
+		c.Unserved = 1
+	case traffic.Canceled, traffic.Unused, traffic.Rejected:
+	}
+	switch {
+	case r.result != traffic.OK:
+	case r.status == 0:
+		c.Tunneled = 1
+	case r.status >= http.StatusMultipleChoices && r.status != http.StatusNotModified:
+		c.Pageless = 1
+	case r.asset:
+		c.Assets = 1
+	}
+	return c
 }
 
 // countUnleased counts a request without an attempt. A client that leaves after a long wait has had no proxy, too.
@@ -70,6 +93,12 @@ func (r *record) countUnleased(clientLeft bool) {
 	} else {
 		r.count(traffic.NoProxy)
 	}
+}
+
+// countTurn counts the wait of a route that sends nothing.
+func (r *record) countTurn() {
+	r.result = traffic.Unused
+	r.meter.Count(r.key(), traffic.Counts{WaitMillis: r.waited.Milliseconds()})
 }
 
 // countRetry counts the last attempt as one that was retried.

@@ -102,17 +102,16 @@ func (f *faults) countRefusal(a *attempt) {
 	key.Country = ""
 	switch {
 	case a.result.Throttled():
-		f.count(key, lease.RateLimited)
+		f.meter.Count(key, refusalCounts(lease.RateLimited))
 	case a.result.Kind.Refuses(), a.result.Kind == classify.Banned:
-		f.count(key, lease.Banned)
+		f.meter.Count(key, refusalCounts(lease.Banned))
 	}
 }
 
-func (f *faults) count(key traffic.Key, outcome lease.Outcome) {
-	if outcome == lease.Banned {
-		f.meter.Count(key, traffic.Counts{Bans: 1})
-	}
+// refusalCounts returns the counts of a rate limit or a ban.
+func refusalCounts(outcome lease.Outcome) traffic.Counts {
 	if outcome == lease.RateLimited {
-		f.meter.Count(key, traffic.Counts{RateLimits: 1})
+		return traffic.Counts{RateLimits: 1}
 	}
+	return traffic.Counts{Bans: 1}
 }

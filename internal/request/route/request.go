@@ -32,6 +32,8 @@ type Request struct {
 	sharesLease bool          // with the other routes of its session, as in a gateway
 	http        *http.Request // nil for a tunnel
 	hasBody     bool
+	asset       bool   // as in blame.Place
+	isTurn      bool   // it only waits for the turn of a page; see Route.AwaitTurn
 	credentials bool   // it has a key or a cookie
 	signature   string // of its URL, unless it has none or a session
 	isCanary    bool   // no client has made it

@@ -14,7 +14,7 @@ import (
 )
 
 // Route is the way of one request: its attempts, and the parts that own what it has learned. The package comment lists these parts.
-// One goroutine calls either [Route.Tunnel] or [Route.RoundTrip], once.
+// One goroutine calls one of [Route.Tunnel], [Route.RoundTrip] and [Route.AwaitTurn], once.
 type Route struct {
 	router   *Router
 	request  Request
@@ -201,6 +201,30 @@ func (r *Route) Tunnel(ctx context.Context, hostPort string) (*Tunnel, error) {
 	return t, nil
 }
 
+// AwaitTurn waits until the session of the route may load a page from hostPort, in place of a tunnel. The tunnels for that page then do
+// not wait. inspected reports whether the gateway will see the page, and so pace it anyway. The error is an [*Error].
+func (r *Route) AwaitTurn(ctx context.Context, hostPort string, inspected bool) error {
+	s, target := r.session, r.request.Target
+	s.update(func() { inspected = s.pages.name(target) || inspected })
+	if inspected {
+		r.record.result = traffic.Unused
+		return nil
+	}
+	r.request.isTurn = true
+	r.router.tunnels.turns.Put(target, true, exitMemory)
+	r.open(r.router.history.Tunnel(target, hostPort), hostPort)
+	l, err := r.awaitLease(ctx)
+	r.record.waited = time.Since(r.record.began)
+	if err != nil {
+		r.record.countUnleased(ctx.Err() != nil && !r.acquirer.foundNone)
+		return r.unleased(ctx, err)
+	}
+	s.update(func() { s.turnFor = target })
+	r.record.countTurn()
+	l.Release()
+	return nil
+}
+
 // Close ends the tunnel or the response.
 func (r *Route) Close() {
 	if r.end != nil {
@@ -209,6 +233,7 @@ func (r *Route) Close() {
 	r.record.count(traffic.Canceled)
 	if r.session != nil {
 		r.router.sessions.leave(r.session)
+		r.session.rest()
 	}
 }
 

@@ -106,6 +106,7 @@ type Router struct {
 	fallbacks fallbacks
 	reviews   reviews
 	links     signedLinks
+	assets    assetTable
 	tunnels   tunnelTable
 
 	life context.Context // ends at Close

@@ -60,6 +60,7 @@ type Session struct {
 	target  string        // of that refusal, or else of the first lease; further leases are for it
 	used    time.Time
 	tunnels map[*liveTunnel]struct{}
+	pages   pageLoads
 	failure string
 }
 
@@ -80,6 +81,7 @@ type leaseNotes struct {
 	unconfirmed bool      // the store has not moved the session to the proxy yet
 	dead        []string  // the destinations of the last tunnels in a row that ended without an answer
 	checked     time.Time // see beginCheck
+	turnFor     string    // the target of the page for which the client has taken its turn
 	unreported  string    // the target of the last tunnel that ended with an answer, until the next request
 }
 
@@ -93,25 +95,25 @@ func (s *Session) State() (l lease.Lease, failure string) {
 	return l, s.failure
 }
 
-// Report takes a client's report on the lease of the session. A rate limit teaches the pace like one that a route has seen, but
-// also moves the session. The error is [ErrNoLease] or that of the store; the session moves in spite of the latter.
+// Report takes a client's report on the lease of the session. Its target defaults to the site that the session has just loaded. A rate
+// limit teaches the pace like one that a route has seen, but also moves the session. The error is [ErrNoLease] or that of the store; the
+// session moves in spite of the latter.
 func (s *Session) Report(client string, r lease.Report) error {
 	r.Detected = r.Outcome == lease.RateLimited
-	s.mu.Lock()
-	l := s.current
-	if l != nil {
-		s.leaving = s.leaving || r.Detected
-		s.unreported = ""
-	}
-	s.mu.Unlock()
+	l, counts := s.endPage(&r)
 	if l == nil {
 		return ErrNoLease
 	}
-	r.Target = cmp.Or(r.Target, l.Target)
+	defer s.rest()
+	if r.Outcome == lease.OK && counts.Reported == 0 { // the gateway has seen the page, and has reported it itself
+		return nil
+	}
 	if r.Detected {
 		s.env.reporters.Put(clientTarget{client, r.Target}, true, exitMemory)
 	}
-	s.env.faults.count(traffic.Key{Proxy: l.Proxy.FullName(), Client: client, Target: r.Target}, r.Outcome)
+	if counts != (traffic.Counts{}) {
+		s.env.faults.meter.Count(traffic.Key{Proxy: l.Proxy.FullName(), Client: client, Target: r.Target}, counts)
+	}
 	err := l.Report(r)
 	if r.Outcome != lease.OK {
 		s.env.faults.dropConnections(l.Proxy, r.Outcome)
@@ -120,7 +122,88 @@ func (s *Session) Report(client string, r lease.Report) error {
 	return err
 }
 
-func (s *Session) noteFailure(text string) { s.update(func() { s.failure = text }) }
+// rest ends the lease of a session that takes turns, between two pages. Its next turn gets the same proxy, and its client may never
+// return.
+func (s *Session) rest() {
+	s.update(func() {
+		if s.pages.takesTurns && !s.pages.loading && s.routes.Load() == 0 {
+			s.current = nil
+		}
+	})
+}
+
+// endPage completes the target of a report. It returns the lease, which may be nil, and what the gateway has not counted itself.
+func (s *Session) endPage(r *lease.Report) (_ *keeper.Lease, c traffic.Counts) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.current == nil {
+		return nil, c
+	}
+	s.leaving = s.leaving || r.Detected
+	s.unreported, s.turnFor = "", ""
+	r.Target = cmp.Or(r.Target, s.pages.site, s.current.Target)
+	switch inspected, failed := s.pages.report(r.Target); {
+	case r.Outcome == lease.OK && !inspected:
+		c.Reported = 1
+	case r.Outcome == lease.OK, failed:
+	case r.Outcome == lease.Failed:
+		c.Requests, c.FailedAtProxy = 1, 1
+	default:
+		c = refusalCounts(r.Outcome)
+	}
+	return s.current, c
+}
+
+// Paces reports whether the session must wait between two pages of the site that it has just loaded.
+func (s *Session) Paces() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.current == nil {
+		return false
+	}
+	paced, _ := s.current.Paces(cmp.Or(s.pages.site, s.current.Target))
+	return paced
+}
+
+// isLoading reports whether a new tunnel to a target is for a page that is under way on a lease, so that it needs no turn. That is so
+// after the client has taken the turn itself, and beside a tunnel of HTTP/2, whose requests are not paced either.
+func (s *Session) isLoading(l *keeper.Lease, target string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for t := range s.tunnels {
+		if t.lease == l && t.target == target && t.multiplexed.Load() {
+			return true
+		}
+	}
+	return l == s.current && s.turnFor == target
+}
+
+// spendTurn reports, once, whether the client has taken the turn for a request that the gateway sees.
+func (s *Session) spendTurn(l *keeper.Lease, target string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	taken := l == s.current && s.turnFor == target
+	if taken {
+		s.turnFor = ""
+	}
+	return taken
+}
+
+// noteMessage takes a message of the client in one of its tunnels.
+func (s *Session) noteMessage(t *liveTunnel) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if t.target != s.pages.site {
+		for other := range s.tunnels {
+			s.pages.noteIdle(other.target, other.relay.Idle())
+		}
+	}
+	s.pages.noteTraffic(t.target)
+}
+
+func (s *Session) noteFailure(text string) {
+	s.update(func() { s.failure, s.pages.failed = text, true })
+}
 
 // update changes the session under its lock. If the change replaces the lease, it releases the previous one afterwards.
 func (s *Session) update(change func()) {
@@ -308,6 +391,7 @@ func (s *Session) addTunnel(t *liveTunnel) {
 func (s *Session) removeTunnel(t *liveTunnel, answered bool) {
 	s.update(func() {
 		delete(s.tunnels, t)
+		s.pages.noteIdle(t.target, t.relay.Idle())
 		if t.lease == s.current && answered {
 			s.unreported = t.target
 		}
@@ -396,6 +480,9 @@ func (s *Session) Yield() {
 // idleFor reports whether all routes of the session are idle tunnels, and for how long. It is called with s.mu held.
 func (s *Session) idleFor() (time.Duration, bool) {
 	idle := time.Since(s.used)
+	if s.turnFor != "" && idle < minIdle { // its page is about to load, or to be reported
+		return 0, false
+	}
 	for t := range s.tunnels {
 		d := t.relay.Idle()
 		if d < minIdle {

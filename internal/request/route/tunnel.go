@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"net"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/network/destination"
 	"github.com/proxyfleet/fleet/internal/network/dial"
 	"github.com/proxyfleet/fleet/internal/network/forward"
 	"github.com/proxyfleet/fleet/internal/request/classify"
@@ -31,12 +33,16 @@ type Tunnel struct {
 	failure  *Error           // of the last attempt
 	live     liveTunnel
 	requests forward.Requests
+
+	followsPages bool // its session wants to know of its messages
 }
 
 func (t *Tunnel) open(ctx context.Context) *Error {
 	r := t.route
 	if r.session != nil {
 		r.excluded.add(r.session.doubtedFor(t.to)...)
+		host, _, _ := net.SplitHostPort(t.to)
+		t.followsPages = !destination.IsBrowserService(host)
 	}
 	r.excluded.hostWorks = time.Since(r.router.exits.reached.Get(t.to)) < time.Minute // the last tunnel has then met only dead exits
 	r.open(r.router.history.Tunnel(r.request.Target, t.to), t.to)
@@ -165,6 +171,10 @@ func (t *Tunnel) conclude(answered bool) {
 // pace returns when a message of the client may pass. An error ends the tunnel, so that the client opens one with a new lease.
 func (t *Tunnel) pace(ctx context.Context, message []byte, answered bool) error {
 	another := t.requests.Another(message, answered)
+	t.live.multiplexed.Store(t.requests.Multiplexed())
+	if t.followsPages {
+		t.route.session.noteMessage(&t.live)
+	}
 	switch {
 	case !another:
 		return nil
@@ -203,7 +213,7 @@ func (t *Tunnel) admit(ctx context.Context) error {
 
 func (t *Tunnel) warnIfPaced() {
 	rt, target := t.route.router, t.live.target
-	if paced, _ := t.live.lease.Paces(target); !paced {
+	if paced, _ := t.live.lease.Paces(target); !paced || rt.tunnels.turns.Get(target) {
 		return
 	}
 	first := rt.tunnels.warned.add(target)

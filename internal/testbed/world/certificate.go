@@ -26,7 +26,7 @@ func (w *World) certify() {
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
 	}
 	for i := range Hosts {
-		template.DNSNames = append(template.DNSNames, Host(i))
+		template.DNSNames = append(template.DNSNames, Host(i), "*."+Host(i))
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	testenv.Check(w.t, err)

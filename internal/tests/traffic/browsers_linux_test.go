@@ -44,13 +44,12 @@ func testSelenium(u *user) {
 	if got := u.finish(u.start(append([]string{"--"}, client...)...), 0, `--gateway-ask-login`, `--gateway-inspect '\*\.site\d\.test'`); got != "page /0\n" {
 		u.Errorf("the title is %q", got)
 	}
-	const trust = `export SPKI=$(openssl x509 -in "$SSL_CERT_FILE" -pubkey -noout | openssl pkey -pubin -outform der | openssl dgst -sha256 -binary | base64)`
-	j := u.start(append([]string{"--gateway-inspect", "*.site0.test", "--", "sh", "-c", trust + `; exec "$@"`, "sh"}, client...)...)
+	j := u.start(append([]string{"--gateway-inspect", "*.site0.test", "--", "sh", "-c", trustRun + `; exec "$@"`, "sh"}, client...)...)
 	if got := u.finish(j, 0, `\nsite0.test +1 +0 +0 `); got != "page /0\n" {
 		u.Errorf("with inspection the title is %q", got)
 	}
 	u.env = append(u.env, "XDG_CURRENT_DESKTOP=GNOME") // where Chromium ignores the variables, as on macOS and Windows
-	j = u.start(append([]string{"--insecure-no-token", "--gateway-user", "session=me", "--gateway-inspect", "*.site0.test", "--", "sh", "-c", trust + `; exec "$@"`, "sh"}, client...)...)
+	j = u.start(append([]string{"--insecure-no-token", "--gateway-user", "session=me", "--gateway-inspect", "*.site0.test", "--", "sh", "-c", trustRun + `; exec "$@"`, "sh"}, client...)...)
 	if got := u.finish(j, 0, `\nsite0.test +1 +0 +0 `); got != "page /0\n" {
 		u.Errorf("with --proxy-server the title is %q", got)
 	}

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -127,6 +128,7 @@ func (m mirror) check(t *testing.T) {
 	var pages, refusals, failed int
 	_, err := fmt.Sscan(row[1], &pages, &refusals, &failed)
 	testenv.Check(t, err)
+	pages += m.assets()
 	if pages != arrived || pages != logged.files {
 		t.Errorf("the summary has %d pages, but %d have arrived, and nginx has served %d", pages, arrived, logged.files)
 	}
@@ -137,6 +139,14 @@ func (m mirror) check(t *testing.T) {
 	if unread := len(m.files) / 50; refusals > logged.refusals+logged.canaries || refusals < logged.refusals-unread {
 		t.Errorf("the summary has %d refusals, but nginx has logged %d, and %d canary requests", refusals, logged.refusals, logged.canaries)
 	}
+}
+
+// assets returns the last cell of the site's row, if the summary has that column.
+func (m mirror) assets() (n int) {
+	if cell := regexp.MustCompile(`ASSETS\n` + world.Host(0) + ` .* (\d+)\n`).FindStringSubmatch(m.job.stderr.String()); cell != nil {
+		n, _ = strconv.Atoi(cell[1]) // it has only digits
+	}
+	return n
 }
 
 // arrived counts the files that the client has saved, and checks their content.

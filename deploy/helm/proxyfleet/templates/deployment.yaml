@@ -82,6 +82,12 @@ spec:
         - --tls-cert-file=/etc/proxyfleet/tls/tls.crt
         - --tls-key-file=/etc/proxyfleet/tls/tls.key
         {{- end }}
+        {{- range (.Values.deny).hosts }}
+        - {{ printf "--gateway-deny=%s" . | quote }}
+        {{- end }}
+        {{- if (.Values.deny).configMapName }}
+        - --gateway-deny-file=/etc/proxyfleet/deny/hosts
+        {{- end }}
         {{- with (.Values.inspect).hosts }}
         {{- range . }}
         - {{ printf "--gateway-inspect=%s" . | quote }}
@@ -157,6 +163,11 @@ spec:
           mountPath: /etc/proxyfleet/tls
           readOnly: true
         {{- end }}
+        {{- if (.Values.deny).configMapName }}
+        - name: deny
+          mountPath: /etc/proxyfleet/deny
+          readOnly: true
+        {{- end }}
         {{- if (.Values.inspect).hosts }}
         - name: inspect-ca
           mountPath: /etc/proxyfleet/ca
@@ -184,6 +195,11 @@ spec:
       - name: tls
         secret:
           secretName: {{ . }}
+      {{- end }}
+      {{- with (.Values.deny).configMapName }}
+      - name: deny
+        configMap:
+          name: {{ . }}
       {{- end }}
       {{- if (.Values.inspect).hosts }}
       - name: inspect-ca

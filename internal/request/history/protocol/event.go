@@ -77,6 +77,7 @@ type Keys struct {
 	Section     string `json:"Section,omitzero"`
 	URL         string `json:"URL,omitzero"`
 	Home        bool   `json:"Home,omitzero"`
+	Asset       bool   `json:"Asset,omitzero"`
 	Client      string `json:"Client,omitzero"`
 	Process     string `json:"Process,omitzero"`
 	Keys        string `json:"Keys,omitzero"`

@@ -73,6 +73,12 @@ spec:
         - --tls-cert-file=/etc/proxyfleet/tls/tls.crt
         - --tls-key-file=/etc/proxyfleet/tls/tls.key
         {{- end }}
+        {{- range (.Values.deny).hosts }}
+        - {{ printf "--deny=%s" . | quote }}
+        {{- end }}
+        {{- if (.Values.deny).configMapName }}
+        - --deny-file=/etc/proxyfleet/deny/hosts
+        {{- end }}
         {{- with (.Values.inspect).hosts }}
         {{- range . }}
         - {{ printf "--inspect=%s" . | quote }}
@@ -133,6 +139,11 @@ spec:
           mountPath: /etc/proxyfleet/tls
           readOnly: true
         {{- end }}
+        {{- if (.Values.deny).configMapName }}
+        - name: deny
+          mountPath: /etc/proxyfleet/deny
+          readOnly: true
+        {{- end }}
         {{- if (.Values.inspect).hosts }}
         - name: inspect-ca
           mountPath: /etc/proxyfleet/ca
@@ -153,6 +164,11 @@ spec:
       - name: tls
         secret:
           secretName: {{ . }}
+      {{- end }}
+      {{- with (.Values.deny).configMapName }}
+      - name: deny
+        configMap:
+          name: {{ . }}
       {{- end }}
       {{- if (.Values.inspect).hosts }}
       - name: inspect-ca

@@ -1,0 +1,87 @@
+package gateway_test
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/proxyfleet/fleet/gateway"
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/traffic"
+)
+
+// assets is what makes the assets of a page known as such.
+type assets struct {
+	count             int
+	path, contentType string
+	header            []string
+}
+
+// crawl gets 40 pages with their assets from a site that limits only the pages. It returns the counts, and the wait of the assets.
+func (a assets) crawl(t *testing.T) (total traffic.Counts, waited time.Duration) {
+	var o observer
+	virtual(t, func(f *fixture) {
+		for _, name := range []string{"a", "b", "c"} {
+			limiter := rate.NewLimiter(rate.Every(5*time.Second), 3)
+			f.proxy(name, f.relayTo(func(w http.ResponseWriter, r *http.Request) {
+				if !strings.HasPrefix(r.URL.Path, "/p/") {
+					w.Header().Set("Content-Type", a.contentType)
+				} else if !limiter.Allow() {
+					w.WriteHeader(http.StatusTooManyRequests)
+				}
+			}))
+		}
+		for page := range 40 {
+			f.ask("", fmt.Sprint(get, "p/", page))
+			for i := range a.count {
+				waited += took(func() { f.ask("", "GET http://shop.test"+fmt.Sprintf(a.path, a.count*page+i), a.header...) })
+			}
+		}
+		f.stop()
+		total = o.ledger.Summary().Total
+	}, o.observe)
+	return total, waited
+}
+
+func TestAssetsNeitherWaitForThePaceOfPagesNorHideIt(t *testing.T) {
+	alone, _ := assets{}.crawl(t)
+	for name, a := range map[string]assets{
+		"by Sec-Fetch-Dest": {10, "/a/%d", "", []string{"Sec-Fetch-Dest: image"}},
+		"by type":           {10, "/a/%d", "image/webp", nil},
+		"by extension":      {10, "/%d.css", "", nil},
+	} {
+		if got, waited := a.crawl(t); waited > 0 || got.Assets != 400 || got.Pages() < alone.Pages()-1 {
+			t.Errorf("%s: %d assets have waited %v; got %d pages, and %d without assets", name, got.Assets, waited, got.Pages(), alone.Pages())
+		}
+	}
+}
+
+func TestRuleSelectsTheProxiesOfItsSite(t *testing.T) {
+	eachKind(t, func(f *fixture, request string) {
+		f.working("a", "b", "c")
+		f.store.SetTargets([]lease.Rule{{Name: "shop.test", Selector: "name=c"}})
+		other := strings.Replace(request, "shop.test", "news.test", 1)
+		f.equal("another site", f.ask("session=s", other), "200 a")
+		for _, user := range []string{"", "session=s", "name=c", "attr.wait=c"} {
+			f.equal("proxy for "+user, f.ask(user, request), "200 c")
+		}
+		f.equal("narrowed to none", f.ask("attr.wait=a", request), 503)
+		f.equal("a contradiction", f.ask("name=a", request), 400)
+	})
+}
+
+func TestAccessLogHasURLsOnlyIfAsked(t *testing.T) {
+	for _, asked := range []bool{false, true} {
+		var o observer
+		virtual(t, func(f *fixture) {
+			f.ask("", "GET http://me:hidden@shop.test/a?b=1")
+			f.stop()
+			f.equal("the URL is logged", strings.Contains(o.lines.String(), `"url":"http://shop.test/a?b=1"`), asked)
+			f.equal("the path is logged", strings.Contains(o.lines.String(), "/a"), asked)
+		}, o.observe, func(c *gateway.Config) { c.LogURLs = asked })
+	}
+}

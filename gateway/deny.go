@@ -1,0 +1,80 @@
+package gateway
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/proxyfleet/fleet/internal/file/textfile"
+	"github.com/proxyfleet/fleet/internal/network/destination"
+)
+
+// maxBadLines is how many bad lines an error names.
+const maxBadLines = 5
+
+// ParseDenyList returns the patterns for [Config.Deny] in a list as ad blockers publish it. Each line has one of these forms:
+//
+//	example.com                    the domain and its subdomains, as do *.example.com and ||example.com^
+//	0.0.0.0 a.example b.example    exactly these hosts, as in a hosts file
+//	# a comment                    also after !, and as the header [Adblock Plus]
+//
+// The error names the first bad lines.
+func ParseDenyList(data []byte) ([]string, error) {
+	text, err := textfile.Decode(data)
+	if err != nil {
+		return nil, fmt.Errorf("the list %w", err)
+	}
+	var patterns []string
+	var problems []error
+	number := 0
+	for line := range strings.Lines(string(text)) {
+		number++
+		found, ok := denyPatterns(strings.TrimSpace(line))
+		patterns = append(patterns, found...)
+		if !ok {
+			problems = append(problems, fmt.Errorf("line %d: want a domain, ||domain^, or an address and hosts, not %.80q", number, strings.TrimSpace(line)))
+		}
+		if len(problems) == maxBadLines {
+			break
+		}
+	}
+	if problems != nil {
+		return nil, errors.Join(problems...)
+	}
+	return patterns, nil
+}
+
+// denyPatterns returns the patterns of a line, and reports whether it is valid.
+func denyPatterns(line string) (patterns []string, ok bool) {
+	if strings.HasPrefix(line, "!") || strings.HasPrefix(line, "[") && strings.HasSuffix(line, "]") {
+		return nil, true
+	}
+	words := strings.Fields(line)
+	if i := slices.IndexFunc(words, func(word string) bool { return word[0] == '#' }); i >= 0 {
+		words = words[:i]
+	}
+	if len(words) == 0 {
+		return nil, true
+	}
+	_, err := netip.ParseAddr(words[0])
+	switch isAddress := err == nil; {
+	case isAddress && len(words) > 1:
+		return slices.DeleteFunc(slices.Clone(words[1:]), isLocalName), !slices.ContainsFunc(words[1:], isNoHost)
+	case isAddress:
+		return words, destination.IsPattern(words[0])
+	}
+	domain := strings.TrimPrefix(words[0], "*.")
+	if rule, isRule := strings.CutPrefix(words[0], "||"); isRule {
+		domain = strings.TrimSuffix(rule, "^")
+	}
+	return []string{"*." + domain}, len(words) == 1 && !isNoHost(domain) && strings.Contains(domain, ".")
+}
+
+func isNoHost(word string) bool { return !destination.IsName(word) || word[0] == '.' }
+
+// isLocalName reports whether a hosts file has a name for the machine itself.
+func isLocalName(host string) bool {
+	return !strings.Contains(host, ".") || host == "localhost.localdomain" || host == "0.0.0.0"
+}

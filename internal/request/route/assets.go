@@ -1,0 +1,74 @@
+package route
+
+import (
+	"net/http"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/recent"
+	"github.com/proxyfleet/fleet/internal/request/history"
+)
+
+// contentMemory is for how long the type of an answer counts for similar URLs.
+const contentMemory = 10 * time.Minute
+
+// content is what the answers for some URLs have been. A higher value replaces a lower one.
+type content uint8
+
+const (
+	unknownContent content = iota
+	assetContent
+	pageContent
+)
+
+// assetTable tells images, scripts, styles and fonts from documents and API calls, because sites limit only the latter as a rule. That
+// must be known before the answer. A browser says it. For other clients, the table goes by the earlier answers for URLs of the same
+// folder and extension, or else by the extension. The zero value is ready, and safe for concurrent use.
+type assetTable struct{ answers recent.Map[string, content] }
+
+func (t *assetTable) isAsset(req *http.Request) bool {
+	if destination := req.Header.Get("Sec-Fetch-Dest"); destination != "" {
+		return !slices.Contains([]string{"document", "iframe", "frame", "object", "embed", "empty"}, destination)
+	}
+	if known := t.answers.Get(similarURLs(req)); known != unknownContent {
+		return known == assetContent
+	}
+	return hasAssetExtension(req)
+}
+
+// note learns from a response, and reports whether that is an asset. expected is the result of isAsset.
+func (t *assetTable) note(req *http.Request, resp *http.Response, expected bool) bool {
+	got := contentOf(resp)
+	if got == unknownContent || !isPage(resp) || req.Header.Get("Sec-Fetch-Dest") != "" {
+		return expected
+	}
+	if key := similarURLs(req); expected != (got == assetContent) || got == pageContent {
+		t.answers.Set(key, got, contentMemory, func(known content) bool { return known <= got })
+	}
+	return got == assetContent
+}
+
+func similarURLs(req *http.Request) string {
+	return history.Digest(req.URL.Host + " " + sectionOf(req.URL) + " " + path.Ext(req.URL.Path))
+}
+
+func hasAssetExtension(req *http.Request) bool {
+	switch strings.ToLower(path.Ext(req.URL.Path)) {
+	case ".png", ".jpg", ".jpeg", ".gif", ".webp", ".avif", ".svg", ".ico", ".css", ".js", ".mjs", ".woff", ".woff2", ".ttf", ".otf":
+		return true
+	}
+	return false
+}
+
+func contentOf(resp *http.Response) content {
+	kind, _, _ := strings.Cut(strings.ToLower(resp.Header.Get("Content-Type")), ";")
+	switch {
+	case strings.HasPrefix(kind, "image/"), strings.HasPrefix(kind, "font/"), kind == "text/css", strings.HasSuffix(kind, "javascript"):
+		return assetContent
+	case strings.Contains(kind, "html"), strings.HasSuffix(kind, "json"), strings.HasSuffix(kind, "xml"):
+		return pageContent
+	}
+	return unknownContent
+}

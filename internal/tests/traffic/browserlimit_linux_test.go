@@ -1,0 +1,128 @@
+package traffic
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/testbed/realproxy"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
+	"github.com/proxyfleet/fleet/internal/testbed/world"
+)
+
+var (
+	browserProxies = flag.Int("browser-proxies", 4, "the proxies of TestBrowserAtALimit")
+	browserRate    = flag.Int("browser-rate", 6, "the documents that its site allows an address in a minute")
+	browserTime    = flag.Duration("browser-time", 270*time.Second, "the time in which that site allows all pages of the test")
+)
+
+// browserBurst is the documents that an address gets at once, and assetsPerPage the images of each.
+const browserBurst, assetsPerPage = 3, 30
+
+// trustRun is the start of a script that makes [user.chromium] trust the CA of its run.
+const trustRun = `export SPKI=$(openssl x509 -in "$SSL_CERT_FILE" -pubkey -noout | openssl pkey -pubin -outform der | openssl dgst -sha256 -binary | base64)`
+
+// The Playwright example loads pages from nginx, which limits the documents of each address and not their images.
+func TestBrowserAtALimit(t *testing.T) {
+	t.Parallel()
+	program, w := world.Build(t), world.New(t)
+	hosts := []string{"www." + world.Host(0), "img." + world.Host(0), "static." + world.Host(0), world.Host(1)}
+	var exits []string
+	for i := range *browserProxies {
+		exits = append(exits, w.Address(i+1))
+	}
+	shared := user{
+		T: t, world: w, program: program, patience: 10 * time.Minute,
+		probeURL: fmt.Sprintf("https://%s:%d/", hosts[0], realproxy.Nginx(t, w.Certificate(), "return 204;")),
+		list:     w.Write("proxies.txt", strings.Join(realproxy.Exits(t, strings.Join(hosts, " "), exits...), "\n")),
+	}
+	example := filepath.Join(npmInstall(t, "../../../examples/playwright"), "crawl.mjs")
+	env := []string{"PATH=" + os.Getenv("PATH"), "SSL_CERT_FILE=" + w.Write("ca.pem", w.CA), "CHROMIUM=" + shared.chromium()}
+
+	crawls := map[string]browserCrawl{} // both start before the first is checked, because they mostly wait
+	for name, flags := range map[string][]string{"passthrough": nil, "inspected": {"--gateway-inspect", "*." + world.Host(0)}} {
+		c := browserCrawl{user: shared, log: filepath.Join(t.TempDir(), "access.log"), pages: int(allowedPages(*browserTime))}
+		port := realproxy.Nginx(t, w.Certificate(), shopDirectives(c.log, hosts[1:]),
+			fmt.Sprintf("limit_req_zone $binary_remote_addr zone=address:1m rate=%dr/m;", *browserRate), "log_format brief '$msec $status $request_uri';")
+		command := []string{"sh", "-c", trustRun + `; exec node "$@"`, "sh", example}
+		for i := range c.pages {
+			command = append(command, fmt.Sprintf("https://%s:%d/p/%d", hosts[0], port, i))
+		}
+		c.failed = map[string]string{"passthrough": "0", "inspected": `\d+`}[name] // under inspection, a 429 that reaches the browser counts
+		c.home = t.TempDir()
+		c.env = append(env[:len(env):len(env)], "HOME="+c.home, "TMPDIR="+c.home)
+		c.job = c.startWhenReady(len(exits), append(flags, "--gateway-ask-login"), command...)
+		crawls[name] = c
+	}
+	for name, c := range crawls {
+		t.Run(name, c.check)
+	}
+}
+
+// allowedPages returns what the site allows all addresses in some time.
+func allowedPages(d time.Duration) float64 {
+	return float64(*browserProxies) * (browserBurst + d.Minutes()*float64(*browserRate))
+}
+
+// shopDirectives returns a site whose documents have their images on some hosts. A return would come before the limit.
+func shopDirectives(log string, hosts []string) string {
+	var images strings.Builder
+	for i := range assetsPerPage {
+		fmt.Fprintf(&images, `<img src="https://%s:$server_port/a$request_uri/%d">`, hosts[i%len(hosts)], i)
+	}
+	return fmt.Sprintf(`access_log %s brief;
+		location /p/ { limit_req zone=address burst=%d nodelay; limit_req_status 429; try_files /none @page; }
+		location @page { default_type text/html; return 200 '<title>$request_uri</title><link rel="icon" href="data:,">%s'; }
+		location /a/ { empty_gif; }`, log, browserBurst-1, &images)
+}
+
+type browserCrawl struct {
+	user
+	job    *job
+	pages  int
+	failed string // a pattern for the summary
+	log    string // the path of nginx's
+}
+
+func (c browserCrawl) check(t *testing.T) {
+	c.T = t
+	output, said := c.finish(c.job, 0), c.job.stderr.String()
+	t.Logf("the end of standard error:\n%s", said[max(0, len(said)-2500):])
+	if got := strings.Count(output, "200 https://"); got != c.pages || strings.Contains(said, "Timeout") {
+		t.Errorf("%d of %d pages have loaded, or a load has timed out", got, c.pages)
+	}
+	counts, took := c.logged(t)
+	share := float64(c.pages) / allowedPages(took)
+	t.Logf("%d pages in %v are %.2f of what the site allows; nginx has logged %v", c.pages, took.Round(time.Second), share, counts)
+	if share < 0.8 || counts["200 a"] < c.pages*assetsPerPage {
+		t.Error("the crawl is too slow, or has lost images")
+	}
+	row := fmt.Sprintf(`(?m)^%s +%d +%d +%s `, world.Host(0), c.pages, counts["429 p"], c.failed)
+	if !regexp.MustCompile(row).MatchString(said) || strings.Contains(said, "traffic to "+world.Host(1)) {
+		t.Errorf("the summary has no row %s, or has advice on the CDN", row)
+	}
+}
+
+// logged returns the number of requests by status and folder, and the time from the first to the last.
+func (c browserCrawl) logged(t *testing.T) (counts map[string]int, took time.Duration) {
+	text, err := os.ReadFile(c.log)
+	testenv.Check(t, err)
+	counts = map[string]int{}
+	var first, at float64
+	for line := range strings.Lines(string(text)) {
+		var status, path string
+		_, err := fmt.Sscan(line, &at, &status, &path)
+		testenv.Check(t, err)
+		if first == 0 {
+			first = at
+		}
+		folder, _, _ := strings.Cut(path[1:], "/")
+		counts[status+" "+folder]++
+	}
+	return counts, time.Duration((at - first) * float64(time.Second))
+}
