@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,6 +45,7 @@ func New(c Config) (*Fleet, error) {
 		c.Lease.Confirm = both(f.engine.Confirm, c.Lease.Confirm)
 	}
 	c.Lease.Active, c.Lease.Served = both(f.engine.Active, c.Lease.Active), both(f.engine.Served, c.Lease.Served)
+	c.Lease.Logger = cmp.Or(c.Lease.Logger, c.Logger)
 	f.leases, leaseErr = lease.NewMemory(c.Lease)
 	if err := errors.Join(problems, healthErr, leaseErr); err != nil {
 		return nil, fmt.Errorf("fleet: configuration: %w", err)

@@ -71,13 +71,13 @@ func (m *Memory) Acquire(ctx context.Context, r Request) (Grant, error) {
 // applyRule returns a request with its key and the selector of its rule. Most requests depend on no rule, and are spared the lock.
 func (m *Memory) applyRule(r Request) (_ request, err error) {
 	if r.Part == "" && !m.rules.selects.Load() {
-		return request{r, targetKey(r.Target)}, nil
+		return request{Request: r, key: targetKey(r.Target)}, nil
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	key := m.rules.keyOf(r.Target, r.Part)
 	r.Selector, err = m.rules.of(key).narrow(r.Selector)
-	return request{r, key}, err
+	return request{Request: r, key: key}, err
 }
 
 // resolve returns the result of a request, after its waits for a free proxy and for the probes of stale ones.
@@ -107,6 +107,7 @@ func (m *Memory) resolveOrEnqueue(r *request, probe probeWait) (acquireResult, *
 	defer m.unlock()
 	now := m.advance()
 	m.sessions.recall(r)
+	m.noteOwner(r, now)
 	a, refusal := m.tryGrant(r, probe, now)
 	switch {
 	case refusal == nil:
@@ -124,6 +125,16 @@ func (m *Memory) resolveOrEnqueue(r *request, probe probeWait) (acquireResult, *
 		return acquireResult{}, w
 	}
 	return m.refuse(r, refusal), nil
+}
+
+// noteOwner gives a request its owner. A second owner must not suffer from the failures that only the first has seen.
+func (m *Memory) noteOwner(r *request, now time.Time) {
+	var second bool
+	r.owner, second = m.owners.ask(r, now)
+	if second {
+		m.failures.confine()
+		m.refresh(now)
+	}
 }
 
 // tryGrant answers a request, or returns why no proxy is free for it. probe is that of its last answer.
@@ -170,13 +181,13 @@ func (m *Memory) choose(r *request, now time.Time) ([]*member, *NoMatch) {
 	if m.index.Fallbacks() > 0 || r.Fallback {
 		return m.chooseWithFallback(r, now)
 	}
-	return m.chooseAtLevel(r, false, now)
+	return m.chooseForOwner(r, false, now)
 }
 
 // chooseWithFallback is choose for a store with two levels.
 func (m *Memory) chooseWithFallback(r *request, now time.Time) ([]*member, *NoMatch) {
 	if m.staysOnFallback(r, now) {
-		return m.chooseAtLevel(r, true, now)
+		return m.chooseForOwner(r, true, now)
 	}
 	proxies, refusal := m.chooseRegular(r, now)
 	if refusal == nil {
@@ -185,7 +196,7 @@ func (m *Memory) chooseWithFallback(r *request, now time.Time) ([]*member, *NoMa
 	if withheld := m.fallbacks.refusal(r, refusal, now); withheld != nil {
 		return nil, withheld
 	}
-	return m.chooseAtLevel(r, true, now)
+	return m.chooseForOwner(r, true, now)
 }
 
 // chooseRegular is choose for the regular proxies, of which a request with Request.Fallback wants none.
@@ -193,7 +204,7 @@ func (m *Memory) chooseRegular(r *request, now time.Time) ([]*member, *NoMatch) 
 	if r.Fallback {
 		return nil, &NoMatch{}
 	}
-	return m.chooseAtLevel(r, false, now)
+	return m.chooseForOwner(r, false, now)
 }
 
 // staysOnFallback reports whether a session keeps its fallback proxy although a regular one may be free. It would otherwise
@@ -213,7 +224,7 @@ func (m *Memory) chooseAtLevel(r *request, fallback bool, now time.Time) ([]*mem
 		return nil, refusal
 	}
 	q := m.rules.query(r, fallback)
-	proxies, census := m.results.chooseFree(m.rules.chooserFor(r.key), r, &q, preferred, now)
+	proxies, census := m.results.chooseFree(m.rules.chooserFor(r), r, &q, preferred, now)
 	switch {
 	case proxies != nil:
 		return proxies, nil
@@ -299,6 +310,8 @@ func (m *Memory) open(p *member, r *request, now time.Time) *held {
 	h.spread = r.Spread
 	h.country = r.countryOn(p.candidate)
 	h.client = r.Client
+	h.owner = r.owner
+	h.owner.open++
 	h.hasFallback = m.index.Fallbacks() > 0
 	if p.candidate.Fallback {
 		h.fallback = newFallbackUse(r)

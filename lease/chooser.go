@@ -13,8 +13,9 @@ type Chooser interface {
 	Policy
 
 	// Choose returns the index of an option. There is at least one, and an index out of range means the first. Choose is not called
-	// for a sticky session or a redirect that keeps its proxy, and a call does not always lead to a lease. It is called with the store
-	// locked: it must return immediately, must not call the store, and must not keep or reorder the slice.
+	// for a sticky session or a redirect that keeps its proxy, nor for a late Request.Attempt. A call does not always lead to a
+	// lease. It is called with the store locked: it must return immediately, must not call the store, and must not keep or reorder
+	// the slice.
 	Choose(target string, options []Option) int
 }
 

@@ -44,6 +44,7 @@ type cooldown struct {
 
 	// The report that has started the window.
 	key         string // the key of its proxy
+	reporter    string // see Request.Owner; not logged
 	since       time.Time
 	outcome     Outcome
 	detected    bool          // not logged
@@ -197,7 +198,7 @@ func (c *cooldown) setTrial(h *held) {
 func (c *cooldown) triedBy(t *slot) bool { return c != nil && c.trial != nil && c.trial.slot == t }
 
 func (c *cooldown) view(now time.Time) Cooldown {
-	return Cooldown{c.target.name(), c.until, !now.Before(c.until)}
+	return Cooldown{c.target.name(), c.until, !now.Before(c.until), c.reporter}
 }
 
 // window is a report that asks for a window. Its RetryAfter is the length, or 0 for that of the rule.

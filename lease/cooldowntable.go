@@ -100,6 +100,7 @@ func (t *cooldownTable) start(c *cooldown, w window, now time.Time) {
 		t.active++
 	}
 	c.key, c.detected = w.by.granted.Key, w.Detected
+	c.reporter = w.by.owner.label()
 	t.early.shorten(c, now)
 	t.order.Put(c)
 	t.changed(c)

@@ -137,7 +137,7 @@ func (t *demandTable) refused(r *request, e *NoMatch) {
 	}
 	if len(t.refusals) < maxRefusals {
 		key := index.Key(r.Selector, r.key.String())
-		t.refusals[key] = unmet{request: request{Request{Selector: maps.Clone(r.Selector), Count: r.Count}, r.key}, NoMatch: *e}
+		t.refusals[key] = unmet{request: request{Request: Request{Selector: maps.Clone(r.Selector), Count: r.Count}, key: r.key}, NoMatch: *e}
 	}
 }
 

@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"slices"
 	"time"
 
 	"github.com/proxyfleet/fleet/lease/internal/timeline"
@@ -26,14 +27,33 @@ type failures struct {
 	suspension time.Duration // length of the latest one
 	penalty    bool          // the proxy is offered last or, from suspendAfter failures on, not at all
 	until      time.Time     // end of the penalty or, after that, of the series
+	by         *owner        // the only one whose leases have failed, or nil
+	confined   bool          // its suspension holds only for that one
 	timeline.Position
 }
 
 func (f *failures) Due() time.Time { return f.until }
 
+// suspends reports whether the series keeps the proxy from some or all owners.
+func (f *failures) suspends() bool { return f.penalty && f.count >= suspendAfter }
+
+func (f *failures) suspendsOnly(o *owner) bool {
+	return f.proxy.failures == f && f.suspends() && f.confined && f.by == o
+}
+
+// confine limits the series to the owner that has reported it, if there is only one. It may be cut off from the proxies.
+func (f *failures) confine() {
+	f.confined = f.by != nil
+	if f.confined && f.suspends() && len(f.by.avoided()) < maxAvoided && !slices.Contains(f.by.suspended, f) {
+		f.by.suspended = append(f.by.suspended, f)
+	}
+}
+
 // failureTable holds the series of failures, which are in member.failures.
 type failureTable struct {
 	order   timeline.Timeline[*failures]
+	owners  *ownerTable
+	notices *notices
 	touched *touched
 }
 
@@ -55,11 +75,15 @@ func (t *failureTable) fail(p *member, by *slot, now time.Time) {
 	}
 	by.failed = true
 	if p.failures == nil {
-		p.failures = &failures{proxy: p}
+		p.failures = &failures{proxy: p, by: by.owner}
 	}
 	f := p.failures
 	f.last, f.released = now, 0
-	if p.suspended() {
+	if f.by != by.owner { // Another owner confirms it.
+		f.by, f.confined = nil, false
+		t.touched.proxy(p)
+	}
+	if f.suspends() {
 		return // The lease is older than the suspension.
 	}
 	f.count++
@@ -67,8 +91,23 @@ func (t *failureTable) fail(p *member, by *slot, now time.Time) {
 		f.suspension = min(max(2*f.suspension, minSuspension), maxSuspension)
 	}
 	f.penalty, f.until = true, now.Add(max(f.suspension, minSuspension))
+	f.confined = false
+	if t.owners.isShared() {
+		f.confine()
+	}
+	if f.suspends() {
+		t.notices.suspension(by.owner, p, now)
+	}
 	t.order.Put(f)
 	t.touched.proxy(p)
+}
+
+// confine limits each series to the owner that has reported it.
+func (t *failureTable) confine() {
+	for _, f := range t.order.Items() {
+		f.confine()
+		t.touched.proxy(f.proxy)
+	}
 }
 
 // worked ends the series of failures, because a target has answered through the proxy. It does not end a suspension: the
@@ -112,6 +151,9 @@ func (t *failureTable) endPenalty(f *failures, at time.Time) {
 
 func (t *failureTable) forget(p *member) {
 	if p.failures != nil {
+		if p.failures.confined { // Its owner may wait for the proxy.
+			t.touched.proxy(p)
+		}
 		t.order.Drop(p.failures)
 		p.failures = nil
 		t.touched.load(p)

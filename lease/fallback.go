@@ -41,7 +41,7 @@ type fallbackUse struct {
 }
 
 func newFallbackUse(r *request) *fallbackUse {
-	return &fallbackUse{request: request{Request{Selector: maps.Clone(r.Selector), Spread: r.Spread}, r.key}, reports: r.Spread || r.Fallback}
+	return &fallbackUse{request: request{Request: Request{Selector: maps.Clone(r.Selector), Spread: r.Spread}, key: r.key}, reports: r.Spread || r.Fallback}
 }
 
 // isOver reports whether the lease should drain. u may be nil.

@@ -52,7 +52,7 @@ func (h *held) lease() Lease {
 	}
 	return Lease{ID: h.id, Proxy: h.granted.Endpoint.filled(session, h.country), Target: h.target.name(), Expires: h.expires, TTL: h.ttl,
 		Incarnation: h.granted.Incarnation, Exit: h.granted.Exit, Paced: h.paced, Draining: h.proxy.candidate.Draining || h.fallback.isOver(),
-		Fallback: h.granted.Fallback, HasFallback: h.hasFallback, Pacing: h.pacing}
+		Fallback: h.granted.Fallback, HasFallback: h.hasFallback, Pacing: h.pacing, Country: h.country}
 }
 
 // loggedRequest returns the parts of its request that outlast the grant. It names the session by its ID.

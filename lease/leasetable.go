@@ -45,6 +45,7 @@ type slot struct {
 	lasted     uint32     // milliseconds from its last request to its end, if that had no answer
 	concurrent uint16     // the other leases of its proxy at the grant
 	target     targetKey
+	owner      *owner    // nil for a restored lease
 	open       *held     // nil once it has ended
 	forget     time.Time // when to forget it; zero while it is open
 	after      *slot     // the one that ended next

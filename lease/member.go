@@ -219,7 +219,11 @@ func (p *member) linkTo(e *exit) *exitLink {
 // Demoted reports whether the proxy is offered last.
 func (p *member) Demoted() bool   { return p.penalized() || p.check != nil || p.unprobed }
 func (p *member) penalized() bool { return p.failures != nil && p.failures.penalty }
-func (p *member) suspended() bool { return p.penalized() && p.failures.count >= suspendAfter }
+
+// suspended reports whether the proxy is offered to no owner.
+func (p *member) suspended() bool {
+	return p.failures != nil && p.failures.suspends() && !p.failures.confined
+}
 
 // failExit applies a report of Failed to the exit of its lease, and reports whether it counts against the proxy.
 func (p *member) failExit(by *slot, r report, sessions *sessionTable) bool {

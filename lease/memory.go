@@ -49,6 +49,8 @@ type Memory struct {
 	rules     ruleSet
 	cooldowns cooldownTable
 	failures  failureTable
+	owners    ownerTable
+	notices   notices
 	throttle  *throttle
 	lags      lagTable
 	results   resultTable
@@ -93,7 +95,9 @@ func NewMemory(c Config) (*Memory, error) {
 	m.rules = newRuleSet(&m.config, c)
 	m.sessions = sessionTable{byID: map[string]*session{}, ttl: complete.MaxTTL, touched: &m.touched, log: &m.log}
 	m.cooldowns = cooldownTable{named: map[string]*exit{}, private: map[*exit]struct{}{}, early: earlyTrials{}, index: m.index, touched: &m.touched, log: &m.log}
-	m.failures = failureTable{touched: &m.touched}
+	m.owners = ownerTable{byName: map[string]*owner{}, index: m.index, waiting: &m.waiting}
+	m.notices = notices{log: c.Logger}
+	m.failures = failureTable{owners: &m.owners, notices: &m.notices, touched: &m.touched}
 	m.lags = lagTable{index: m.index, touched: &m.touched}
 	m.results = resultTable{index: m.index, touched: &m.touched}
 	m.fallbacks = fallbackTable{byTarget: map[targetKey]*gate{}, rules: &m.rules, demand: &m.demand, index: m.index, touched: &m.touched}
@@ -132,6 +136,7 @@ func (m *Memory) advance() time.Time {
 	m.leases.forget(now, &m.log)
 	m.cooldowns.expire(now)
 	m.failures.expire(now)
+	m.owners.expire(now)
 	m.throttle.expire(now)
 	m.sessions.expire(now)
 	m.lags.expire(now)
@@ -145,7 +150,7 @@ func (m *Memory) advance() time.Time {
 func (m *Memory) nextChange() (next time.Time) {
 	for _, t := range [...]time.Time{
 		m.expiry.order.Next(), m.cooldowns.order.Next(), m.failures.order.Next(), m.throttle.nextChange(),
-		m.sessions.expiry.Next(), m.sessions.backoffs.Next(), m.fallbacks.nextChange(),
+		m.sessions.expiry.Next(), m.sessions.backoffs.Next(), m.fallbacks.nextChange(), m.owners.nextChange(),
 	} {
 		next = timeline.Earlier(next, t)
 	}

@@ -70,7 +70,7 @@ func (m *Memory) OpenLeases(key string) map[string]Open {
 	}
 	open := make(map[string]Open, p.open.Len())
 	for _, h := range p.open.Items() {
-		open[h.id] = Open{h.target.name(), h.since, h.expires}
+		open[h.id] = Open{h.target.name(), h.since, h.expires, h.owner.label()}
 	}
 	return open
 }
@@ -89,7 +89,7 @@ func (m *Memory) View(key string) View {
 		v.SuspendedUntil = p.failures.until
 	}
 	for _, h := range p.open.Items() {
-		v.Leases = append(v.Leases, Open{h.target.name(), h.since, h.expires})
+		v.Leases = append(v.Leases, Open{h.target.name(), h.since, h.expires, h.owner.label()})
 	}
 	for _, e := range p.exits {
 		for c := range e.all {

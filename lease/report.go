@@ -247,6 +247,9 @@ func (m *Memory) startCooldown(p *member, by *slot, r report, now time.Time) {
 		})
 		m.cooldowns.start(c, w, now)
 	}
+	if !w.backoff {
+		m.notices.ban(by, r.key, now)
+	}
 	if by.vendor != nil && p != nil && p.candidate.Endpoint.Rotating {
 		m.sessions.exitRefused(by, r, rule, now)
 	}
@@ -254,7 +257,7 @@ func (m *Memory) startCooldown(p *member, by *slot, r report, now time.Time) {
 
 // noteResult records a report if a [Chooser] will see it. p is nil if the proxy is gone.
 func (m *Memory) noteResult(p *member, r report, now time.Time) {
-	if p != nil && m.rules.chooserFor(r.key) != nil {
+	if p != nil && m.rules.chooserOf(r.key) != nil {
 		m.results.add(pair{p, r.key.whole()}, r, now)
 	}
 }

@@ -13,11 +13,12 @@ import (
 // For example, Request{Target: "shop.example", Part: "/search"} has the key of that part, unless a rule limits the whole target.
 type request struct {
 	Request
-	key targetKey
+	key   targetKey
+	owner *owner // nil until the store is locked
 }
 
 // restoredRequest is the inverse of request.record.
-func restoredRequest(r *Request) request { return request{*r, targetKey(r.Target)} }
+func restoredRequest(r *Request) request { return request{Request: *r, key: targetKey(r.Target)} }
 
 // record returns the request as the log stores it, with the key in place of target and part.
 func (r *request) record() *Request {
@@ -29,7 +30,7 @@ func (r *request) record() *Request {
 func (r *request) count() int { return max(r.Count, 1) }
 
 // same reports whether two requests ask for the same. It ignores Wait, which is shorter in a repetition, and Exclude, Spread,
-// Stay, Fallback, Follows and Client, which the log does not store. It also ignores the part, which may have changed meanwhile.
+// Stay, Fallback, Follows, Client, Owner and Attempt, which the log does not store. It also ignores the part, which may have changed meanwhile.
 func (r *request) same(other *request) bool {
 	return r.key.whole() == other.key.whole() && r.TTL == other.TTL && r.Session == other.Session && r.count() == other.count() &&
 		r.Transient == other.Transient && maps.Equal(r.Selector, other.Selector)
@@ -85,7 +86,7 @@ type grantedRequest struct {
 func (t requestTable) add(a *grantedRequest) {
 	a.Selector = maps.Clone(a.Selector)                                           // The caller may change its map.
 	a.Exclude, a.Spread, a.Stay, a.Fallback, a.Follows = nil, false, 0, false, "" // These matter only until the grant.
-	a.Client = ""
+	a.Client, a.Owner, a.Attempt = "", "", 0
 	t[a.ID] = a
 	for _, h := range a.leases {
 		h.request = a

@@ -134,9 +134,10 @@ func unsetOrWithin[T time.Duration | float64](v, low, high T) bool {
 // rule is a Rule with its defaults filled in.
 type rule struct {
 	Rule
-	order    *order // nil for the store's policy; rules with equal policies share it, and thereby their lanes
-	stats    TargetStats
-	selector map[string]string // or nil
+	order      *order     // nil for the store's policy; rules with equal policies share it, and thereby their lanes
+	escalation escalation // of its own policy
+	stats      TargetStats
+	selector   map[string]string // or nil
 
 	ownCooldown bool // the operator has set Cooldown
 }
@@ -178,6 +179,7 @@ type ruleSet struct {
 	unmatched    *rule        // for targets without a rule
 	spread       *order       // for Request.Spread; nil if the configuration names a policy
 	chooserOrder *order       // nil unless the policy of the configuration is a Chooser
+	escalation   escalation   // of the policy of the configuration
 	selects      *atomic.Bool // any rule has a selector
 
 	byName   map[string]*rule
@@ -192,6 +194,7 @@ func newRuleSet(c *Config, given Config) ruleSet {
 		s.spread = newOrder(c.rotation(), -1) // Rules number their orders from 0.
 		s.spread.Last = (*member).lagsFor
 	}
+	s.escalation = newEscalation(c.Policy, -1)
 	if _, ok := c.Policy.(Chooser); ok {
 		s.chooserOrder = newOrder(c.Policy, -1)
 	}
@@ -243,9 +246,10 @@ func (s *ruleSet) compile(rules []Rule) map[string]*rule {
 		}
 		// A policy need not be comparable.
 		if i := slices.IndexFunc(ordered, func(other *rule) bool { return reflect.DeepEqual(other.Policy, r.Policy) }); i >= 0 {
-			r.order = ordered[i].order
+			r.order, r.escalation = ordered[i].order, ordered[i].escalation
 		} else {
 			r.order = newOrder(r.Policy, len(ordered))
+			r.escalation = newEscalation(r.Policy, len(ordered))
 			ordered = append(ordered, r)
 		}
 	}
@@ -282,8 +286,27 @@ func (s *ruleSet) newRule(r Rule) *rule {
 	return &rule{Rule: r, selector: selector, stats: TargetStats{Name: r.Name}, ownCooldown: ownCooldown}
 }
 
-// chooserFor returns the policy of a target if that is a [Chooser], or else nil.
-func (s *ruleSet) chooserFor(target targetKey) Chooser {
+// escalatedOrder returns the order of a request whose attempt leaves the policy of its target, or nil.
+func (s *ruleSet) escalatedOrder(r *request) *order {
+	if r.Attempt < escalatedAttempt {
+		return nil
+	}
+	if rule := s.of(r.key); rule.Policy != nil {
+		return rule.escalation.orderFor(r.Attempt)
+	}
+	return s.escalation.orderFor(r.Attempt)
+}
+
+// chooserFor returns the policy of a request if that is a [Chooser] and decides on it, or else nil.
+func (s *ruleSet) chooserFor(r *request) Chooser {
+	if s.escalatedOrder(r) != nil {
+		return nil
+	}
+	return s.chooserOf(r.key)
+}
+
+// chooserOf returns the policy of a target if that is a [Chooser], or else nil.
+func (s *ruleSet) chooserOf(target targetKey) Chooser {
 	policy := s.of(target).Policy
 	if policy == nil {
 		policy = s.config.Policy
@@ -294,7 +317,7 @@ func (s *ruleSet) chooserFor(target targetKey) Chooser {
 
 // orderFor returns the order in which a request is offered proxies, or nil for the store's policy.
 func (s *ruleSet) orderFor(r *request) *order {
-	o := s.of(r.key).order
+	o := cmp.Or(s.escalatedOrder(r), s.of(r.key).order)
 	if o == nil && r.Spread {
 		o = s.spread
 	}

@@ -117,6 +117,13 @@ type Request struct {
 	// each part, unless the rule of the target sets a limit or [PaceFixed]. Bans hold for all parts. A store may ignore it, and remote
 	// ones do. Defaults to the part without a name.
 	Part string
+	// Owner names the team that asks, such as the name of a token. While several have asked within ten minutes, [Memory] keeps a few
+	// leases free for each, and a proxy that only one reports as [Failed] is suspended only for that one. A store may ignore it, and a
+	// server sets it itself. Defaults to one unnamed owner.
+	Owner string
+	// Attempt is the number of earlier attempts of the caller's request. Under a policy that prefers some proxies, [Memory] gives every
+	// third and fourth attempt another kind. A store may ignore it, and a server counts the attempts itself. Defaults to 0.
+	Attempt int
 }
 
 // Grant is the result of a successful request.
@@ -152,6 +159,8 @@ type Lease struct {
 	Fallback, HasFallback bool
 	// Pacing describes how the store paces the target, as of the grant.
 	Pacing Pacing
+	// Country is the code, in lower case, that the selector of the request or of its rule has put into the login of the proxy, or empty.
+	Country string
 }
 
 // Pacing is what a holder that compares refusals must know about the pace of its target. The zero value means the defaults.
@@ -183,7 +192,7 @@ const (
 	// Banned means that the target refused the proxy. It starts a cooldown.
 	Banned Outcome = "banned"
 	// Failed means that the proxy itself did not work. It starts no cooldown, but asks for a probe. [Memory] offers the proxy last
-	// for 30 seconds. After three such leases in a row it suspends the proxy for 30 seconds, doubling up to 10 minutes.
+	// for 30 seconds. After three such leases in a row it suspends the proxy for 30 seconds, doubling up to 10 minutes; see Request.Owner.
 	// On a rotating proxy it means the exit of the lease: its session gets another, and the rest applies from the tenth exit in a row.
 	Failed Outcome = "failed"
 	// Unreachable means that the proxy does not get through to the target, although another one does. [Memory] starts a cooldown
@@ -271,7 +280,7 @@ type Pacer interface {
 	// A call that directly follows one whose wait has passed should continue in its place.
 	//
 	// The error is a [*NoMatch] once wait has passed, or immediately, with InCooldown, if a ban or rate limit of the proxy outlasts
-	// the wait, or if Rule.Selector excludes the proxy.
+	// the wait, or with Excluded too if Rule.Selector excludes the proxy.
 	// It is [ErrNotSupported] if a remote store is too old; the caller then does not pace. Others are those of Renew.
 	// [ErrProxyGone] may also mean, whether the target is paced or not, that the session of the lease has moved to another proxy.
 	Admit(ctx context.Context, id, target string, wait time.Duration) (paced bool, err error)

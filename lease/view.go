@@ -24,6 +24,8 @@ type Open struct {
 	Target string
 	// Granted is when it was granted, zero where an earlier process did; Expires is when it ends unless it is renewed.
 	Granted, Expires time.Time
+	// Owner is that of the request. It is empty where an earlier process has granted the lease.
+	Owner string
 }
 
 // Cooldown is a time during which a proxy is not offered for a target.
@@ -34,6 +36,8 @@ type Cooldown struct {
 	Until time.Time
 	// HalfOpen reports whether the window has ended, so that one trial lease may use the pair.
 	HalfOpen bool
+	// Owner is that of the lease whose report has started the window. It is empty if an earlier process has got that.
+	Owner string
 }
 
 // Load describes the use of one proxy.

@@ -142,13 +142,13 @@ func (m *Memory) queueTurn(id, target string, wait time.Duration) (*waiter, erro
 		return nil, errSessionMoved
 	}
 	if !m.rules.of(key).allows(h) {
-		return nil, &NoMatch{Considered: 1, InCooldown: 1} // as for a ban, only another lease can help
+		return nil, &NoMatch{Considered: 1, InCooldown: 1, Excluded: 1} // older gateways take another lease only for a cooldown
 	}
 	if !m.throttle.isPaced(h.proxy, key, now) {
 		return nil, nil
 	}
 	w := &waiter{
-		request: request{Request{Wait: wait, Client: h.client}, key}, lease: id,
+		request: request{Request: Request{Wait: wait, Client: h.client}, key: key}, lease: id,
 		since: now, end: now.Add(max(wait, 0)), ticket: h.takePlace(key, now),
 	}
 	m.waiting.addTurn(w, h.proxy)

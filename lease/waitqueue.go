@@ -96,7 +96,7 @@ func (wq *waitQueue) addRequest(r *request, bySession bool, now time.Time) *wait
 	if bySession {
 		session = r.Session
 	}
-	key := index.Key(r.Selector, append([]string{strconv.Itoa(r.count()), session, strconv.FormatBool(r.Fallback), r.Follows, r.Client}, r.Exclude...)...)
+	key := index.Key(r.Selector, append([]string{strconv.Itoa(r.count()), session, strconv.FormatBool(r.Fallback), r.Follows, r.Client, r.Owner}, r.Exclude...)...)
 	q := t.requests[key]
 	if q == nil {
 		q = &queue{target: t, key: key, selector: maps.Clone(r.Selector), lane: wq.index.Pin(r.Selector, now)}

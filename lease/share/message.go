@@ -62,6 +62,7 @@ type sentLease struct {
 	Proxy     sentEndpoint
 
 	Incarnation, Exit     string       `json:",omitzero"`
+	Country               string       `json:",omitzero"`
 	Paced                 bool         `json:",omitzero"`
 	Draining              bool         `json:",omitzero"`
 	Fallback, HasFallback bool         `json:",omitzero"`
@@ -77,7 +78,7 @@ func resultReply(g result, received time.Time, keys *keyring, publicKey []byte) 
 		}
 		r.Leases = append(r.Leases, sentLease{ID: l.ID, Target: l.Target, TTL: l.TTL, Remaining: l.Expires.Sub(received), Proxy: proxy,
 			Incarnation: l.Incarnation, Exit: l.Exit, Paced: l.Paced, Draining: l.Draining, Fallback: l.Fallback, HasFallback: l.HasFallback,
-			Pacing: l.Pacing})
+			Pacing: l.Pacing, Country: l.Country})
 	}
 	return r
 }
@@ -111,7 +112,7 @@ func (r reply) result(sent time.Time, keys *keyring) (result, error) {
 		}
 		g.Leases = append(g.Leases, lease.Lease{ID: l.ID, Target: l.Target, TTL: l.TTL, Expires: sent.Add(l.Remaining), Proxy: proxy,
 			Incarnation: l.Incarnation, Exit: l.Exit, Paced: l.Paced, Draining: l.Draining, Fallback: l.Fallback, HasFallback: l.HasFallback,
-			Pacing: l.Pacing})
+			Pacing: l.Pacing, Country: l.Country})
 	}
 	return g, nil
 }

@@ -1,0 +1,44 @@
+package lease
+
+import "math"
+
+// A policy may prefer many proxies that a target refuses. No attempt of a request would then get a page, and without one its refusals
+// blame no proxy, so the policy would never learn of them. Later attempts therefore leave the policy.
+
+// escalatedAttempt is the Request.Attempt that gets the proxy which the policy likes least. The next one gets the one that has been unused for longest.
+const escalatedAttempt = 2
+
+// reversed is the opposite of a policy.
+type reversed struct{ Policy }
+
+func (p reversed) Rank(s Standing) Rank {
+	rank := p.Policy.Rank(s)
+	rank.A = math.MaxInt64 - min(rank.A, math.MaxInt64)
+	return rank
+}
+
+// escalation has the orders for the later attempts under one policy. It is zero for a policy that takes all proxies in turn.
+type escalation [2]*order
+
+// newEscalation returns that of the policy whose order has an ID of at least -1.
+func newEscalation(policy Policy, id int) (e escalation) {
+	switch policy.(type) {
+	case FewestActive, Spread, Random:
+		return e
+	}
+	for i, other := range []Policy{reversed{policy}, Spread{}} {
+		e[i] = newOrder(other, -2-len(e)*(id+1)-i)
+		if _, ok := policy.(Chooser); ok {
+			e[i].Last = (*member).failsFor
+		}
+	}
+	return e
+}
+
+// orderFor returns the order of an attempt, or nil for that of the policy.
+func (e escalation) orderFor(attempt int) *order {
+	if i := attempt%(escalatedAttempt+len(e)) - escalatedAttempt; i >= 0 {
+		return e[i]
+	}
+	return nil
+}

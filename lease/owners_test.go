@@ -1,0 +1,185 @@
+package lease_test
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
+	"github.com/proxyfleet/fleet/lease"
+)
+
+func fleetOf(proxies, maxLeases int) (all []lease.Candidate) {
+	for i := range proxies {
+		all = append(all, proxy(fmt.Sprint("p", i), maxLeases))
+	}
+	return all
+}
+
+// takesAll acquires until the store refuses.
+func (c crawler) takesAll(r lease.Request) (taken []lease.Lease) {
+	c.Helper()
+	for {
+		g, err := c.store.Acquire(c.Context(), r)
+		if _, refused := errors.AsType[*lease.NoMatch](err); refused {
+			return taken
+		}
+		testenv.Check(c, err)
+		taken = append(taken, g.Leases...)
+	}
+}
+
+// asks makes an owner known to the store.
+func (c crawler) asks(r lease.Request) {
+	c.Helper()
+	g, err := c.store.Acquire(c.Context(), r)
+	testenv.Check(c, err)
+	c.releases(g.Leases[0])
+}
+
+func (c crawler) fails(r lease.Request, proxy string, times int) {
+	c.Helper()
+	for range times {
+		l := c.gets(r, proxy)
+		c.reports(l, lease.Failed, "")
+		c.releases(l)
+	}
+}
+
+var (
+	byRed  = lease.Request{Owner: "red", TTL: time.Hour}
+	byBlue = lease.Request{Owner: "blue", TTL: time.Hour}
+)
+
+func TestAnOwnerThatIsAloneMayTakeEverything(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := crawler{t, newMemory(t, lease.Config{}, fleetOf(8, 5)...)}
+		c.asks(byBlue)
+		taken := len(c.takesAll(byRed))
+		if taken < 30 || taken == 40 {
+			t.Errorf("red has taken %d of 40 leases beside blue, want most", taken)
+		}
+		waiting := byRed
+		waiting.Wait = time.Hour
+		began := time.Now()
+		_, err := c.store.Acquire(t.Context(), waiting)
+		testenv.Check(t, err)
+		if waited := time.Since(began); waited != 10*time.Minute {
+			t.Errorf("the reserve of blue has lasted %v", waited)
+		}
+		if taken += 1 + len(c.takesAll(byRed)); taken != 40 {
+			t.Errorf("red has taken %d of 40 leases alone", taken)
+		}
+	})
+}
+
+func TestEachOwnerGetsSomeLeases(t *testing.T) {
+	for seed := range uint64(200) {
+		random := rand.New(rand.NewPCG(seed, 0))
+		proxies, maxLeases, teams := 1+random.IntN(40), 1+random.IntN(12), 2+random.IntN(4)
+		if proxies*maxLeases < teams {
+			continue
+		}
+		m := newMemory(t, lease.Config{}, fleetOf(proxies, maxLeases)...)
+		c := crawler{t, m}
+		for team := range teams {
+			c.asks(lease.Request{Owner: fmt.Sprint(team)})
+		}
+		total := 0
+		for team := range teams {
+			taken := len(c.takesAll(lease.Request{Owner: fmt.Sprint(team), Spread: seed%2 == 0}))
+			if taken == 0 {
+				t.Errorf("seed %d: team %d of %d gets none of %d × %d leases", seed, team, teams, proxies, maxLeases)
+			}
+			total += taken
+		}
+		if total != proxies*maxLeases {
+			t.Errorf("seed %d: %d teams get %d of %d × %d leases", seed, teams, total, proxies, maxLeases)
+		}
+		testenv.Check(t, m.Flaw())
+	}
+}
+
+func TestAReserveMatchesTheSelectorOfItsOwner(t *testing.T) {
+	dutch := proxy("dutch", 4)
+	dutch.Attributes = map[string]string{"country": "nl"}
+	c := crawler{t, newMemory(t, lease.Config{}, append(fleetOf(8, 4), dutch)...)}
+	inHolland := lease.Request{Owner: "blue", Selector: dutch.Attributes}
+	c.asks(inHolland)
+	if taken := len(c.takesAll(byRed)); taken != 35 {
+		t.Errorf("red has taken %d of 36 leases, want all but one", taken)
+	}
+	c.gets(inHolland, "dutch")
+}
+
+func TestAWaitingOwnerGetsWhatItReleases(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := crawler{t, newMemory(t, lease.Config{}, fleetOf(4, 2)...)}
+		c.asks(byBlue)
+		taken := c.takesAll(byRed)
+		time.AfterFunc(time.Second, func() { c.releases(taken[0]) })
+		waiting := byRed
+		waiting.Wait = 2 * time.Second
+		_, err := c.store.Acquire(t.Context(), waiting)
+		testenv.Check(t, err)
+		c.asks(byBlue)
+	})
+}
+
+func TestFailuresCountForTheirOwner(t *testing.T) {
+	suspended := lease.NoMatch{Considered: 1, Unhealthy: 1}
+	for name, story := range map[string]func(c crawler){
+		"the other owner has asked before": func(c crawler) {
+			c.asks(byBlue)
+			c.fails(byRed, "a", 3)
+			c.getsNone(byRed, suspended)
+			c.gets(byBlue, "a")
+			time.Sleep(30 * time.Second)
+			c.gets(byRed, "a")
+		},
+		"the other owner comes later": func(c crawler) {
+			c.fails(byRed, "a", 3)
+			c.gets(byBlue, "a")
+			c.getsNone(byRed, suspended)
+		},
+		"one failure of another owner confirms them": func(c crawler) {
+			c.asks(byBlue)
+			c.fails(byRed, "a", 3)
+			c.fails(byBlue, "a", 1)
+			c.getsNone(lease.Request{Owner: "green"}, lease.NoMatch{Considered: 1, Unhealthy: 1, RetryAfter: 30 * time.Second})
+		},
+		"a waiting owner gets the proxy after the suspension": func(c crawler) {
+			c.asks(byBlue)
+			c.fails(byRed, "a", 3)
+			c.gets(lease.Request{Owner: "red", Wait: 31 * time.Second}, "a")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { story(crawler{t, newMemory(t, lease.Config{}, proxy("a", 9))}) })
+		})
+	}
+}
+
+func TestLeasesCooldownsAndTheLogNameTheOwner(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log strings.Builder
+		m := newMemory(t, lease.Config{Logger: slog.New(slog.NewTextHandler(&log, nil))}, proxy("a", 9))
+		c := crawler{t, m}
+		for _, target := range []string{"shop", "news"} {
+			c.reports(c.gets(lease.Request{Owner: "red", Target: target}, "a"), lease.Banned, "")
+		}
+		v := m.View("default/a")
+		if v.Leases[0].Owner != "red" || v.Cooldowns[0].Owner != "red" {
+			t.Errorf("the view does not name red: %+v", v)
+		}
+		synctest.Wait()
+		if n := strings.Count(log.String(), "client=red"); n != 1 {
+			t.Errorf("the log names red %d times in a minute, want once:\n%s", n, &log)
+		}
+	})
+}
