@@ -1,11 +1,11 @@
 package discovery_test
 
 import (
-	"net/url"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"regexp"
 	"strings"
 	"testing"

@@ -97,13 +97,15 @@ func (g *Gateway) awaitTurn(ctx context.Context, u user, page address) error {
 	if page.host == "" {
 		return badRequest("name the host of the page, as in /turn?host=www.example.com")
 	}
+	if _, err := g.checkAddress(page.String()); err != nil {
+		return err
+	}
 	r, err := g.router.Begin(u.request(page))
 	if err != nil {
 		return err
 	}
 	defer r.Close()
-	inspected := g.inspector.inspects(page.host) && !g.relaysBrowsersTo(page.host)
-	if err := r.AwaitTurn(ctx, page.String(), inspected); err != nil {
+	if err := r.AwaitTurn(ctx, page.String()); err != nil {
 		return g.routeRefusal(&visit{Route: r, user: u}, err, ctx.Err() != nil)
 	}
 	return nil

@@ -51,9 +51,10 @@ func denyPatterns(line string) (patterns []string, ok bool) {
 	if strings.HasPrefix(line, "!") || strings.HasPrefix(line, "[") && strings.HasSuffix(line, "]") {
 		return nil, true
 	}
+	line, comment, _ := strings.Cut(line, "#")
 	words := strings.Fields(line)
-	if i := slices.IndexFunc(words, func(word string) bool { return word[0] == '#' }); i >= 0 {
-		words = words[:i]
+	if len(words) == 1 && words[0] == line && strings.ContainsAny(comment[:min(len(comment), 1)], "#@?$") { // a rule for the elements of a page
+		return nil, false
 	}
 	if len(words) == 0 {
 		return nil, true
@@ -68,6 +69,7 @@ func denyPatterns(line string) (patterns []string, ok bool) {
 	domain := strings.TrimPrefix(words[0], "*.")
 	if rule, isRule := strings.CutPrefix(words[0], "||"); isRule {
 		domain = strings.TrimSuffix(rule, "^")
+		return []string{"*." + domain}, len(words) == 1 && !isNoHost(domain)
 	}
 	return []string{"*." + domain}, len(words) == 1 && !isNoHost(domain) && strings.Contains(domain, ".")
 }

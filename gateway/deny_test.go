@@ -27,9 +27,9 @@ func TestDeniedHostTakesNoLeaseAndIsNoFailure(t *testing.T) {
 
 func TestParseDenyList(t *testing.T) {
 	const list = "\ufeff[Adblock Plus]\r\n! Title: ads\r\n\r\n# hosts\n127.0.0.1 localhost localhost.localdomain\n::1 ip6-localhost\nfe80::1%lo0 localhost\n" +
-		"0.0.0.0 0.0.0.0\n0.0.0.0\ta.test b_1.test # two\nc.test\n*.d.test\n||e.test^\n192.0.2.1"
+		"0.0.0.0 0.0.0.0\n0.0.0.0\ta.test b_1.test # two\nc.test\n*.d.test\n||e.test^\n||zip^\n0.0.0.0 f.test#why\n192.0.2.1"
 	got, err := gateway.ParseDenyList([]byte(list))
-	if diff := cmp.Diff([]string{"a.test", "b_1.test", "*.c.test", "*.d.test", "*.e.test", "192.0.2.1"}, got); diff != "" || err != nil {
+	if diff := cmp.Diff([]string{"a.test", "b_1.test", "*.c.test", "*.d.test", "*.e.test", "*.zip", "f.test", "192.0.2.1"}, got); diff != "" || err != nil {
 		t.Error(diff, err)
 	}
 	for _, line := range []string{"https://a.test/", "a.test##.banner", "||a.test^$third-party", "@@||a.test^", "a.test b.test", "0.0.0.0 a.test/x", "com", "*", "<html>"} {

@@ -58,10 +58,6 @@ func newInspector(c Config) (_ *inspector, err error) {
 // inspects reports whether the patterns select a host.
 func (in *inspector) inspects(host string) bool { return in.hosts.Has(host) && !in.excepted.Has(host) }
 
-func (g *Gateway) relaysBrowsersTo(host string) bool {
-	return g.cfg.RelayBrowsers && !g.inspector.singledOut.Has(host)
-}
-
 // inspect confirms a tunnel without a lease. It passes a client that begins TLS to an HTTP server, and relays any other.
 func (g *Gateway) inspect(c *client, p protocol, u user, to address) {
 	_, _ = c.Write(p.opened(lease.Lease{}))
@@ -159,7 +155,7 @@ func (g *Gateway) admit(c *client, hello *tls.ClientHelloInfo, u user, to addres
 	case in.isExempt(g.ctx):
 		c.exempted = in
 		return nil, errDeclined
-	case in.browser && g.relaysBrowsersTo(in.name):
+	case in.browser && g.cfg.RelayBrowsers && !g.inspector.singledOut.Has(in.name):
 		in.tell(ObstacleBrowser, "")
 		return nil, errDeclined
 	}

@@ -39,7 +39,9 @@ type user struct {
 
 // request returns what the user asks of the request path for a destination.
 func (u user) request(to address) route.Request {
-	r := route.Request{Selector: u.selector, Target: u.target, Session: u.owner.Scope(u.session), Client: u.name(), Wait: u.wait, Patient: !u.ownWait}
+	r := route.Request{
+		Selector: u.selector, Target: u.target, Session: u.owner.Scope(u.session), Client: u.name(), Owner: u.owner.Name, Wait: u.wait, Patient: !u.ownWait,
+	}
 	if r.Target == "" {
 		r.Target = to.domain()
 	}

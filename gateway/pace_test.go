@@ -32,6 +32,7 @@ func (f *fixture) limit() {
 // secured opens a tunnel with TLS to the site.
 func (f *fixture) secured(user string, version uint16, protocols ...string) *conn {
 	c := tls.Client(f.ask(user, "CONNECT shop.test:443"), &tls.Config{InsecureSkipVerify: true, MaxVersion: version, NextProtos: protocols})
+	testenv.Check(f, c.HandshakeContext(f.Context())) // a second goroutine would wait for its mutex, which stops the virtual time
 	return &conn{Conn: c, in: bufio.NewReader(c)}
 }
 

@@ -61,7 +61,7 @@ func (g *Gateway) tunnel(c *client, p protocol, u user, to address) error {
 // relayOnTrial relays a tunnel, and tells its trial whether the site has answered the client.
 func (g *Gateway) relayOnTrial(in *inspection, v *visit, t *route.Tunnel, client forward.End) {
 	proxy, answered := v.Lease().Proxy.FullName(), false
-	watch := forward.WatchAnswer(client, func() {
+	watch := forward.WatchAnswer(g.ctx, client, func() {
 		answered = true
 		in.tunnelAnswered(proxy)
 	})

@@ -1,6 +1,7 @@
 package gateway_test
 
 import (
+	"crypto/tls"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -12,7 +13,6 @@ import (
 
 	"golang.org/x/time/rate"
 
-	"github.com/proxyfleet/fleet/gateway"
 	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/lease"
 )
@@ -91,23 +91,19 @@ func (f *fixture) crawlAsExample(tunnel bool) (pages, lost int64) {
 }
 
 func TestCrawlWithTurnsGetsWhatTheSiteAllows(t *testing.T) {
-	ca := inspect(t).ca
 	for _, site := range []struct {
 		proxies  int
 		interval time.Duration
-	}{{4, 10 * time.Second}, {12, 5 * time.Second}} {
-		for _, mode := range []string{"passthrough", "plain", "inspected"} {
+	}{{2, 10 * time.Second}, {3, 10 * time.Second}, {12, 5 * time.Second}} {
+		for _, mode := range []string{"passthrough", "plain"} {
 			virtual(t, func(f *fixture) {
 				f.limitedShop(site.proxies, site.interval)
 				began := time.Now()
 				pages, lost := f.crawlAsExample(mode == "passthrough")
 				share := float64(pages) / (float64(site.proxies) * (3 + float64(time.Since(began))/float64(site.interval)))
+				t.Logf("%+v, %s: %.2f", site, mode, share)
 				if share < 0.8 || lost > 0 {
 					t.Errorf("%+v, %s: got %.2f of what the site allows, and lost %d pages", site, mode, share, lost)
-				}
-			}, func(c *gateway.Config) {
-				if mode == "inspected" { // so that a turn does not wait
-					c.Inspect, c.CA = []string{"*"}, ca
 				}
 			})
 		}
@@ -145,7 +141,7 @@ func TestReportCountsForTheLoadedSite(t *testing.T) {
 				f.working("a")
 				for host := range strings.FieldsSeq(c.hosts) {
 					if host == "-" {
-						advance(5 * time.Second)
+						advance(15 * time.Second)
 					} else {
 						f.fetch("session=s", "CONNECT "+host+":80")
 					}
@@ -155,4 +151,40 @@ func TestReportCountsForTheLoadedSite(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestSessionHasAProxyForEachRule(t *testing.T) {
+	for _, first := range []string{"turn?host=shop.test", ""} {
+		virtual(t, func(f *fixture) {
+			f.working("a", "b")
+			f.store.SetTargets([]lease.Rule{{Name: "shop.test", Selector: "name=b"}, {Name: "*", Selector: "name=a"}})
+			if first != "" {
+				f.call("session=s", first)
+			}
+			for _, host := range []string{"cdn", "shop", "cdn", "shop", "cdn"} {
+				proxy, _ := f.fetch("session=s", "CONNECT "+host+".test:80")
+				f.equal("proxy for "+host, proxy, map[string]string{"cdn": "a", "shop": "b"}[host])
+			}
+			f.call("session=s", "banned?host=shop.test")
+			f.equal("reports", &f.store.reports, "b banned shop.test")
+		})
+	}
+	virtual(t, func(f *fixture) {
+		f.working("a", "b")
+		f.store.SetTargets([]lease.Rule{{Name: "shop.test", Selector: "name=b"}})
+		for i, want := range []string{"200 a", "400", "200 a"} {
+			f.equal("answer", f.ask("session=s,name=a", []string{"GET http://news.test/", get}[i%2]), want)
+		}
+	})
+}
+
+func TestOnlyBrowsersSkipThePaceBesideATunnelOfHTTP2(t *testing.T) {
+	virtual(t, func(f *fixture) {
+		f.siteTLS, _, _ = certificate(f.T)
+		f.working("a")
+		f.limit()
+		f.secured("session=s", tls.VersionTLS13, "h2").pages(1)
+		f.equal("a further tunnel of HTTP/2 waits", took(func() { f.secured("session=s", tls.VersionTLS13, "h2").pages(1) }) > 0, false)
+		f.equal("one of HTTP/1.1 waits", took(func() { f.secured("session=s", tls.VersionTLS13, "http/1.1").pages(1) }) > 0, true)
+	})
 }

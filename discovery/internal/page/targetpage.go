@@ -47,8 +47,8 @@ type partRow struct{ Name, Pace, AtOnce, Quota string }
 
 type targetCooldown struct {
 	proxyLink
-	Cause string
-	Until moment
+	Cause, Client string
+	Until         moment
 }
 
 // targetHref returns the link from the fleet's page to that of a target, or "" if it has none.
@@ -128,7 +128,7 @@ func (t *Target) cooldownRows(root string) (rows []targetCooldown) {
 	all = firstN(all, cooldownRows)
 	for i, label := range t.Labels(showEach(all, func(c lease.CooldownInfo) string { return c.Key })...) {
 		link := proxyLink{label, root + (&url.URL{Path: "proxies/" + all[i].Key}).String()}
-		rows = append(rows, targetCooldown{link, strings.ReplaceAll(string(all[i].Outcome), "_", " "), at(all[i].Until)})
+		rows = append(rows, targetCooldown{link, strings.ReplaceAll(string(all[i].Outcome), "_", " "), clip(all[i].Owner, maxName), at(all[i].Until)})
 	}
 	return rows
 }

@@ -2,6 +2,7 @@ package forward
 
 import (
 	"bytes"
+	"context"
 	"encoding/binary"
 	"io"
 	"net"
@@ -22,6 +23,7 @@ type AnswerWatch struct {
 	net.Conn
 	from     io.Reader
 	answered func()
+	stop     <-chan struct{}
 
 	requests  Requests
 	record    bytes.Buffer // the rest of the present one
@@ -31,9 +33,10 @@ type AnswerWatch struct {
 	received  int64        // since then
 }
 
-// WatchAnswer wraps the end of a client. It calls answered at most once.
-func WatchAnswer(client End, answered func()) *AnswerWatch {
-	return &AnswerWatch{Conn: client.Conn, from: io.MultiReader(bytes.NewReader(client.Ahead), client.Conn), answered: answered, greeted: time.Now()}
+// WatchAnswer wraps the end of a client. It calls answered at most once, and holds nothing back after ctx has ended.
+func WatchAnswer(ctx context.Context, client End, answered func()) *AnswerWatch {
+	from := io.MultiReader(bytes.NewReader(client.Ahead), client.Conn)
+	return &AnswerWatch{Conn: client.Conn, from: from, answered: answered, stop: ctx.Done(), greeted: time.Now()}
 }
 
 // Asked reports whether the client has sent a request.
@@ -64,7 +67,10 @@ func (w *AnswerWatch) nextRecord() error {
 	if w.requests.stage != laterRequests {
 		return nil
 	}
-	time.Sleep(min(max(2*time.Duration(w.roundTrip.Load()), minSettling), maxSettling))
+	select {
+	case <-w.stop:
+	case <-time.After(min(max(2*time.Duration(w.roundTrip.Load()), minSettling), maxSettling)):
+	}
 	if w.requests.multiplexed {
 		w.limit.Store(maxBrushOffHTTP2)
 	} else {

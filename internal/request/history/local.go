@@ -76,6 +76,7 @@ func (v *local) Hold(context.Context) Turn {
 
 func (v *local) Acquire(ctx context.Context, r lease.Request, _ bool) (lease.Grant, error) {
 	r.Part = v.currentPart()
+	r.Attempt = max(r.Attempt, v.begun())
 	return v.store.Acquire(ctx, r)
 }
 
@@ -120,10 +121,11 @@ func (v *local) numberOf(a *Answer) blame.Number {
 	return number
 }
 
-func (v *local) hasBegun() bool {
+// begun returns the number of attempts, which a request from another process does not carry.
+func (v *local) begun() int {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return len(v.attempts) > 0
+	return len(v.attempts)
 }
 
 // Weigh reports without the lock, because the store may wait for its log.

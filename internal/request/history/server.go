@@ -171,7 +171,7 @@ func (s *Server) Acquire(ctx context.Context, owner string, piggyback []byte, r 
 
 func (s *Server) acquire(ctx context.Context, owner string, ev *protocol.Event, r lease.Request) (lease.Grant, protocol.Reply, error) {
 	v := s.find(owner, ev)
-	said := apply(ctx, v, &protocol.Event{Open: ev.Open, Hold: ev.Hold && !v.hasBegun()}) // a repetition must get its lease again
+	said := apply(ctx, v, &protocol.Event{Open: ev.Open, Hold: ev.Hold && v.begun() == 0}) // a repetition must get its lease again
 	if wait := said.Turn.Wait.For; wait > 0 {
 		return lease.Grant{}, said, &lease.NoMatch{RetryAfter: wait}
 	}

@@ -36,9 +36,11 @@ type acquirer struct {
 	requestID  string // of the next lease, or ""
 	probeFirst bool   // as in history.Opening
 
-	foundNone bool // the store has had no proxy for the route
-	moved     bool // as in the last grant
-	detour    bool // the store has not moved the session to the proxy of the last grant
+	part      string // of the target, as of the last turn
+	owesTurn  bool   // its tunnel has not waited, because it may be that of a browser
+	foundNone bool   // the store has had no proxy for the route
+	moved     bool   // as in the last grant
+	detour    bool   // the store has not moved the session to the proxy of the last grant
 }
 
 // preference is what a leaser may change about the next lease.
@@ -61,6 +63,7 @@ func (a *acquirer) leaseRequest(target string, stay time.Duration) lease.Request
 	return lease.Request{
 		ID: a.requestID, Selector: a.request.Selector, Target: target, Session: a.request.Session, Client: a.request.Client,
 		TTL: a.ttl, Transient: a.source.gateway, Count: 1, Spread: true, Stay: stay, Follows: a.excluded.follows,
+		Owner: a.request.Owner, Attempt: a.attempts.count(),
 	}
 }
 

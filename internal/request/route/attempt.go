@@ -1,6 +1,7 @@
 package route
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
 	"strings"
@@ -138,7 +139,7 @@ func (s *attempts) add(l *keeper.Lease, request *Request, background keeper.Mark
 	a := &attempt{proxy: l.Proxy.FullName(), rotating: l.Proxy.Rotating, lease: l, background: background, began: time.Now()}
 	a.flow.Key = traffic.Key{Proxy: a.proxy, Client: request.Client, Target: request.Target}
 	if l.Proxy.Attributes["country"] == "*" { // a byte limit may be for one country of such a proxy
-		a.flow.Key.Country = strings.ToLower(request.Selector["country"])
+		a.flow.Key.Country = cmp.Or(l.Country, strings.ToLower(request.Selector["country"])) // an older store does not name it
 	}
 	s.all = append(s.all, a)
 	return a

@@ -138,7 +138,8 @@ func (d *Delegate) leasedRoute(ctx context.Context, asked lease.Request, describ
 
 func (d *Delegate) begin(ctx context.Context, asked lease.Request, described Described) (fetch, error) {
 	r, _ := d.rt.Begin(Request{ // it fails only for a gateway
-		Selector: asked.Selector, Target: asked.Target, Session: asked.Session, Client: asked.Client, Wait: max(asked.Wait, asked.Stay),
+		Selector: asked.Selector, Target: asked.Target, Session: asked.Session, Client: asked.Client, Owner: asked.Owner,
+		Wait: max(asked.Wait, asked.Stay),
 	})
 	r.attempts.retries = described.Retries
 	if asked.Session == "" {

@@ -77,8 +77,10 @@ func (f fetch) noteContent(p *reply) {
 		return
 	}
 	f.record.asset = f.router.assets.note(p.request, p.resp, f.request.asset)
-	if f.session != nil && !f.record.asset && (isHTML(p.resp) || !destination.IsBrowserService(p.request.URL.Hostname())) {
-		f.session.update(func() { f.session.pages.noteResponse(f.request.Target, isHTML(p.resp), p.attempt.result.IsRefusal()) })
+	host, result := p.request.URL.Hostname(), &p.attempt.result
+	isPage := !f.record.asset && result.Kind != classify.Redirected && (isHTML(p.resp) || !destination.IsBrowserService(host))
+	if f.session != nil && isPage {
+		f.session.update(func() { f.session.pages.noteResponse(f.request.Target, host, isHTML(p.resp), result.IsRefusal()) })
 	}
 }
 

@@ -84,32 +84,54 @@ func (s *sharedLeaser) admitted(ctx context.Context) (*keeper.Lease, error) {
 		if err != nil || (granted && l.Target == target) { // a grant has admitted its first request
 			return l, err
 		}
-		if s.needsNoTurn(l) {
-			return l, nil
-		}
-		s.session.presumeLastTunnelServed(l, s.request)
-		err = admit(ctx, s.visit, l, target, s.wait)
+		err = s.admitOn(ctx, l)
 		if err == nil {
 			return l, nil
 		}
 		l.Release()
-		if !keeper.NeedsAnother(err) || moves == s.attempts.retries {
+		none, _ := errors.AsType[*lease.NoMatch](err)
+		switch {
+		case none != nil && none.Excluded > 0 && !s.request.isTurn:
+			return s.beside(ctx)
+		case !keeper.NeedsAnother(err), moves == s.attempts.retries:
 			return nil, err
 		}
-		s.session.leaveUnadmitted(l, target, err)
+		s.session.leaveUnadmitted(l, s.request, err)
 	}
 }
 
-// needsNoTurn reports whether the request is for a page that has had its turn.
-func (s *sharedLeaser) needsNoTurn(l *keeper.Lease) bool {
+// beside returns a lease for a target whose rule selects other proxies than that of the session. The store keeps these sticky too.
+func (s *sharedLeaser) beside(ctx context.Context) (*keeper.Lease, error) {
+	if l := s.session.shareSide(s.request.Target, s.excluded); l != nil {
+		if s.admitOn(ctx, l) == nil {
+			return l, nil
+		}
+		l.Release()
+	}
+	l, err := s.acquire(ctx, s.usualPreference())
+	if err == nil {
+		s.session.keepSide(s.request.Target, l)
+	}
+	return l, err
+}
+
+// admitOn waits for the turn of the request, unless that is for a page that has had one.
+func (s *sharedLeaser) admitOn(ctx context.Context, l *keeper.Lease) error {
 	switch r := s.request; {
 	case r.isTurn, r.asset:
-		return false
-	case r.http == nil:
-		return s.session.isLoading(l, r.Target)
-	default:
-		return s.session.spendTurn(l, r.Target)
+	case r.http != nil:
+		paid := s.session.spendTurn(l, r.Target)
+		if paid && s.part == "" { // a turn is for the part without a name
+			return nil
+		}
+	case s.session.hasTurn(l, r.Target):
+		return nil
+	case s.session.isMultiplexing(l, r.Target):
+		s.owesTurn = true
+		return nil
 	}
+	s.session.presumeLastTunnelServed(l, s.request)
+	return admit(ctx, s.visit, l, s.request.Target, s.wait)
 }
 
 // admit spends a part of the wait on the turn of a further request within a lease.
@@ -143,7 +165,7 @@ func (s *sharedLeaser) shareOrAcquire(ctx context.Context) (_ *keeper.Lease, gra
 	if l != nil {
 		return l, false, nil
 	}
-	l, err := s.acquire(ctx, s.session.adapt(s.usualPreference(), s.fallback.isForOtherTarget))
+	l, err := s.acquire(ctx, s.session.adapt(s.usualPreference(), s.fallback.isForOtherTarget || s.request.isTurn))
 	if err != nil {
 		return nil, false, err
 	}

@@ -39,11 +39,11 @@ type tunnelTable struct {
 // liveTunnel is the side of an open tunnel that other goroutines see. It tells them whether the tunnel is idle, and lets them close
 // it. It implements [room.Holder] and [room.Idler].
 type liveTunnel struct {
-	relay       *forward.Tunnel
-	lease       *keeper.Lease
-	target      string
-	table       *tunnelTable
-	stopWaiting context.CancelFunc // ends the wait of a request inside it
+	relay        *forward.Tunnel
+	lease        *keeper.Lease
+	target, host string
+	table        *tunnelTable
+	stopWaiting  context.CancelFunc // ends the wait of a request inside it
 
 	multiplexed atomic.Bool // its client has offered HTTP/2
 	stopped     atomic.Bool

@@ -2,75 +2,93 @@ package route
 
 import (
 	"slices"
+	"strings"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/request/keeper"
 )
 
 const (
 	// maxVisited bounds the targets that a session remembers.
 	maxVisited = 32
-	// partDelay is how soon after its page has last moved a client asks another site for a part of it.
-	partDelay = time.Second
+	// partDelay is how soon after a page has last moved its client asks for a further part of it.
+	partDelay = 10 * time.Second
 )
 
 // pageLoads follows which site a session is loading, so that a report counts for that and not for its CDN. Only a client that names
 // the site makes that certain. The [Session] guards it.
 type pageLoads struct {
-	site    string    // the target of the latest page
-	loading bool      // the client has not reported on that page
-	named   bool      // it has named the site for that page
-	takesTurns bool // it has done so for any page
-	failed  bool      // the gateway has counted a failure or a refusal since the last report
-	moved   time.Time // when the site was last seen to send or receive
-	visited []visitedTarget
+	site       string    // the target of the latest page
+	moved      time.Time // when that was last seen to send or receive
+	loading    bool      // the client has not reported on that page
+	named      bool      // it has named the site for that page
+	takesTurns bool      // it has done so for any page
+	visited    []visitedTarget
 }
 
 type visitedTarget struct {
 	name      string
-	part      bool // it has served parts of another site's page
-	inspected bool // the gateway has seen, and so paces and counts, its pages
+	known     bool          // it has had traffic, or was named
+	part      bool          // it has served parts of another site's page
+	failed    bool          // the gateway has counted a failure or a refusal since the last report
+	inspected string        // the host whose pages the gateway sees and counts itself, if any
+	side      *keeper.Lease // its latest lease, if its rule excludes the proxy of the session; it may have ended
 }
 
-// visit returns the entry of a target, and reports whether it is new. The entry is valid until the next call.
-func (p *pageLoads) visit(target string) (_ *visitedTarget, first bool) {
+// find returns the entry of a target, or nil. It is valid until the next call of visit.
+func (p *pageLoads) find(target string) *visitedTarget {
 	if i := slices.IndexFunc(p.visited, func(v visitedTarget) bool { return v.name == target }); i >= 0 {
-		return &p.visited[i], false
+		return &p.visited[i]
+	}
+	return nil
+}
+
+// visit is like find, but adds a missing entry.
+func (p *pageLoads) visit(target string) *visitedTarget {
+	if v := p.find(target); v != nil {
+		return v
 	}
 	if len(p.visited) == maxVisited {
 		p.visited = slices.Delete(p.visited, 0, 1)
 	}
 	p.visited = append(p.visited, visitedTarget{name: target})
-	return &p.visited[len(p.visited)-1], true
+	return &p.visited[len(p.visited)-1]
 }
 
-// name begins a page of a site that the client has named. It reports whether the gateway sees the pages of that site.
-func (p *pageLoads) name(target string) (inspected bool) {
-	v, _ := p.visit(target)
-	v.part = false
+// name begins a page of a site that the client has named.
+func (p *pageLoads) name(target string) {
+	*p.visit(target) = visitedTarget{name: target, known: true}
 	p.site = target
 	p.loading, p.named, p.takesTurns = true, true, true
-	return v.inspected
 }
 
 // noteResponse takes an answer that the gateway has seen, and that is no asset. A document or a refusal is no part of another page.
-func (p *pageLoads) noteResponse(target string, document, refused bool) {
-	p.noteTraffic(target)
-	v, _ := p.visit(target)
-	v.inspected = true
+func (p *pageLoads) noteResponse(target, host string, document, refused bool) {
+	v := p.visit(target)
+	v.inspected, v.failed = strings.Clone(host), refused
 	if (document || refused) && !p.named {
-		v.part = false
-		p.noteTraffic(target)
+		v.known, v.part = true, false
 	}
-	p.failed = p.failed || (refused && target == p.site)
+	p.noteTraffic(v)
+}
+
+// noteMessage takes a message in a tunnel to a host.
+func (p *pageLoads) noteMessage(target, host string) {
+	v := p.visit(target)
+	if v.inspected == host {
+		v.inspected = ""
+	}
+	p.noteTraffic(v)
 }
 
 // noteTraffic takes a sign of life of a target. One that first appears while a page loads serves parts of that page.
-func (p *pageLoads) noteTraffic(target string) {
-	v, first := p.visit(target)
-	if first && p.loading && (p.named || time.Since(p.moved) < partDelay) {
-		v.part = true
+func (p *pageLoads) noteTraffic(v *visitedTarget) {
+	if !v.known {
+		v.known = true
+		v.part = p.loading && (p.named || time.Since(p.moved) < partDelay)
 	}
-	if !v.part && (!p.named || target == p.site) {
-		p.site, p.loading = target, true
+	if !v.part && (!p.named || v.name == p.site) {
+		p.site, p.loading = v.name, true
 		p.moved = time.Now()
 	}
 }
@@ -82,10 +100,10 @@ func (p *pageLoads) noteIdle(target string, idle time.Duration) {
 	}
 }
 
-// report ends a page. It returns what the gateway has counted itself: the pages of the target, and a failure of this one.
+// report ends a page. It returns what the gateway has counted itself: the page, and its failure.
 func (p *pageLoads) report(target string) (inspected, failed bool) {
-	v, _ := p.visit(target)
-	failed = p.failed
-	p.loading, p.named, p.failed = false, false, false
-	return v.inspected, failed
+	v := p.visit(target)
+	failed, v.failed = v.failed, false
+	p.loading, p.named = false, false
+	return v.inspected != "", failed
 }

@@ -16,6 +16,8 @@ type Request struct {
 	Session  string
 	// Client is the name under which the route is counted. Two clients share no connection.
 	Client string
+	// Owner is as in [lease.Request].
+	Owner string
 	// Wait is the time to wait for free proxies, over all attempts.
 	Wait time.Duration
 	// Patient lets the wait last up to five minutes if the request finds a pool starting, and up to twice as long if the pace at which it

@@ -201,15 +201,11 @@ func (r *Route) Tunnel(ctx context.Context, hostPort string) (*Tunnel, error) {
 	return t, nil
 }
 
-// AwaitTurn waits until the session of the route may load a page from hostPort, in place of a tunnel. The tunnels for that page then do
-// not wait. inspected reports whether the gateway will see the page, and so pace it anyway. The error is an [*Error].
-func (r *Route) AwaitTurn(ctx context.Context, hostPort string, inspected bool) error {
+// AwaitTurn waits until the session of the route may load a page from hostPort, in place of a tunnel. The tunnels for that page, or the
+// request for it, then do not wait. The error is an [*Error].
+func (r *Route) AwaitTurn(ctx context.Context, hostPort string) error {
 	s, target := r.session, r.request.Target
-	s.update(func() { inspected = s.pages.name(target) || inspected })
-	if inspected {
-		r.record.result = traffic.Unused
-		return nil
-	}
+	s.update(func() { s.pages.name(target) })
 	r.request.isTurn = true
 	r.router.tunnels.turns.Put(target, true, exitMemory)
 	r.open(r.router.history.Tunnel(target, hostPort), hostPort)
@@ -219,7 +215,7 @@ func (r *Route) AwaitTurn(ctx context.Context, hostPort string, inspected bool) 
 		r.record.countUnleased(ctx.Err() != nil && !r.acquirer.foundNone)
 		return r.unleased(ctx, err)
 	}
-	s.update(func() { s.turnFor = target })
+	s.update(func() { s.target, s.turnFor = target, target })
 	r.record.countTurn()
 	l.Release()
 	return nil
@@ -251,7 +247,7 @@ func (r *Route) Result() traffic.Result { return r.record.result }
 func (r *Route) NoteFailure(refusal, reason string) {
 	r.record.refusal = refusal
 	if r.session != nil {
-		r.session.noteFailure(r.request.Target + ": " + reason)
+		r.session.noteFailure(r.request.Target, reason)
 	}
 }
 

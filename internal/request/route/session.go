@@ -133,15 +133,16 @@ func (s *Session) rest() {
 }
 
 // endPage completes the target of a report. It returns the lease, which may be nil, and what the gateway has not counted itself.
-func (s *Session) endPage(r *lease.Report) (_ *keeper.Lease, c traffic.Counts) {
+func (s *Session) endPage(r *lease.Report) (l *keeper.Lease, c traffic.Counts) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.current == nil {
 		return nil, c
 	}
-	s.leaving = s.leaving || r.Detected
-	s.unreported, s.turnFor = "", ""
 	r.Target = cmp.Or(r.Target, s.pages.site, s.current.Target)
+	l = cmp.Or(s.pages.visit(r.Target).side, s.current)
+	s.leaving = s.leaving || (r.Detected && l == s.current)
+	s.unreported, s.turnFor = "", ""
 	switch inspected, failed := s.pages.report(r.Target); {
 	case r.Outcome == lease.OK && !inspected:
 		c.Reported = 1
@@ -151,7 +152,7 @@ func (s *Session) endPage(r *lease.Report) (_ *keeper.Lease, c traffic.Counts) {
 	default:
 		c = refusalCounts(r.Outcome)
 	}
-	return s.current, c
+	return l, c
 }
 
 // Paces reports whether the session must wait between two pages of the site that it has just loaded.
@@ -165,17 +166,38 @@ func (s *Session) Paces() bool {
 	return paced
 }
 
-// isLoading reports whether a new tunnel to a target is for a page that is under way on a lease, so that it needs no turn. That is so
-// after the client has taken the turn itself, and beside a tunnel of HTTP/2, whose requests are not paced either.
-func (s *Session) isLoading(l *keeper.Lease, target string) bool {
+// hasTurn reports whether the client has taken the turn for the page that it is loading from a target.
+func (s *Session) hasTurn(l *keeper.Lease, target string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return l == s.current && s.turnFor == target
+}
+
+// isMultiplexing reports whether a tunnel of HTTP/2 to a target is in use, as while a browser loads a page. Its requests are not paced.
+func (s *Session) isMultiplexing(l *keeper.Lease, target string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for t := range s.tunnels {
-		if t.lease == l && t.target == target && t.multiplexed.Load() {
+		if t.lease == l && t.target == target && t.multiplexed.Load() && t.relay.Idle() < partDelay {
 			return true
 		}
 	}
-	return l == s.current && s.turnFor == target
+	return false
+}
+
+// shareSide is share for a target whose rule excludes the proxy of the session.
+func (s *Session) shareSide(target string, excluded *exclusions) *keeper.Lease {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if v := s.pages.find(target); v != nil && v.side != nil && !excluded.excludes(&v.side.Lease) {
+		return shared(v.side)
+	}
+	return nil
+}
+
+// keepSide remembers the lease of such a target, without using it.
+func (s *Session) keepSide(target string, l *keeper.Lease) {
+	s.update(func() { s.pages.visit(target).side = l })
 }
 
 // spendTurn reports, once, whether the client has taken the turn for a request that the gateway sees.
@@ -198,11 +220,14 @@ func (s *Session) noteMessage(t *liveTunnel) {
 			s.pages.noteIdle(other.target, other.relay.Idle())
 		}
 	}
-	s.pages.noteTraffic(t.target)
+	s.pages.noteMessage(t.target, t.host)
 }
 
-func (s *Session) noteFailure(text string) {
-	s.update(func() { s.failure, s.pages.failed = text, true })
+func (s *Session) noteFailure(target, reason string) {
+	s.update(func() {
+		s.failure = target + ": " + reason
+		s.pages.visit(target).failed = true
+	})
 }
 
 // update changes the session under its lock. If the change replaces the lease, it releases the previous one afterwards.
@@ -328,6 +353,10 @@ func (s *Session) leaveAfter(l *keeper.Lease, r lease.Report) {
 		if s.detour == l {
 			s.detour = nil
 		}
+		if v := s.pages.find(r.Target); v != nil && v.side == l {
+			v.side = nil
+			s.stopTunnelsOf(l)
+		}
 		if s.current != l {
 			return
 		}
@@ -343,14 +372,16 @@ func (s *Session) leaveAfter(l *keeper.Lease, r lease.Report) {
 
 // leaveUnadmitted takes the session off a lease on which the store allows no request. If the session has moved, its tunnels end
 // with their next request, so that their clients follow.
-func (s *Session) leaveUnadmitted(l *keeper.Lease, target string, err error) {
+func (s *Session) leaveUnadmitted(l *keeper.Lease, r *Request, err error) {
 	s.update(func() {
 		if s.current != l {
 			return
 		}
 		s.current = nil
 		if !errors.Is(err, lease.ErrProxyGone) {
-			s.target = target
+			if !r.isTurn { // which gets a lease for its own target anyway
+				s.target = r.Target
+			}
 			return
 		}
 		for t := range s.tunnels {
@@ -402,6 +433,15 @@ func (s *Session) removeTunnel(t *liveTunnel, answered bool) {
 func (s *Session) stopTunnels() {
 	for t := range s.tunnels {
 		t.stop()
+	}
+}
+
+// stopTunnelsOf is called with s.mu held.
+func (s *Session) stopTunnelsOf(l *keeper.Lease) {
+	for t := range s.tunnels {
+		if t.lease == l {
+			t.stop()
+		}
 	}
 }
 

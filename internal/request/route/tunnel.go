@@ -34,15 +34,16 @@ type Tunnel struct {
 	live     liveTunnel
 	requests forward.Requests
 
-	followsPages bool // its session wants to know of its messages
+	host         string // of to, if it has a session
+	followsPages bool   // its session wants to know of its messages
 }
 
 func (t *Tunnel) open(ctx context.Context) *Error {
 	r := t.route
 	if r.session != nil {
 		r.excluded.add(r.session.doubtedFor(t.to)...)
-		host, _, _ := net.SplitHostPort(t.to)
-		t.followsPages = !destination.IsBrowserService(host)
+		t.host, _, _ = net.SplitHostPort(t.to)
+		t.followsPages = !destination.IsBrowserService(t.host)
 	}
 	r.excluded.hostWorks = time.Since(r.router.exits.reached.Get(t.to)) < time.Minute // the last tunnel has then met only dead exits
 	r.open(r.router.history.Tunnel(r.request.Target, t.to), t.to)
@@ -87,7 +88,10 @@ func (t *Tunnel) Relay(ctx context.Context, client forward.End) {
 	waiting, stopWaiting := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopWaiting()
 	relay := t.newRelay(client)
-	t.live = liveTunnel{relay: relay, lease: r.attempts.last().lease, target: r.request.Target, table: &r.router.tunnels, stopWaiting: stopWaiting}
+	t.live = liveTunnel{
+		relay: relay, lease: r.attempts.last().lease, target: r.request.Target, host: t.host,
+		table: &r.router.tunnels, stopWaiting: stopWaiting,
+	}
 	relay.Deserted = stopWaiting
 	relay.Sending = func(message []byte, answered bool) error { return t.pace(waiting, message, answered) }
 	relay.Answered = func() {
@@ -175,7 +179,11 @@ func (t *Tunnel) pace(ctx context.Context, message []byte, answered bool) error 
 	if t.followsPages {
 		t.route.session.noteMessage(&t.live)
 	}
+	owesTurn := t.route.acquirer.owesTurn
+	t.route.acquirer.owesTurn = false
 	switch {
+	case owesTurn && !t.requests.Multiplexed(): // the client is no browser after all
+		return t.admit(ctx)
 	case !another:
 		return nil
 	case t.live.overdue.Load():
@@ -206,7 +214,7 @@ func (t *Tunnel) admit(ctx context.Context) error {
 	}
 	err := l.AdmitChecked(ctx, target, forward.IdleTimeout)
 	if errors.Is(err, lease.ErrProxyGone) {
-		s.leaveUnadmitted(l, target, err)
+		s.leaveUnadmitted(l, &t.route.request, err)
 	}
 	return err
 }

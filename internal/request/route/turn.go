@@ -127,6 +127,7 @@ func (t *turnWaiter) awaitTurn(ctx context.Context) error {
 func (t *turnWaiter) askTurn(ctx context.Context) blame.Wait {
 	defer t.wait.spendUntil(t.wait.end())
 	t.turn = t.visit.Hold(ctx)
+	t.part = t.turn.Part
 	if t.attempts.count() == 0 {
 		t.excluded.bars = t.turn.Bars
 	}
