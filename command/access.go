@@ -2,6 +2,7 @@ package command
 
 import (
 	"crypto/rand"
+	"fmt"
 	"log/slog"
 	"net"
 	"slices"
@@ -81,6 +82,29 @@ func (a *access) setTokens(path string, log *slog.Logger) error {
 	return err
 }
 
+// addLeaseTokens adds the tokens of a file, if any, as clients without a name.
+func (a *access) addLeaseTokens(path string, log *slog.Logger) error {
+	if path == "" {
+		return nil
+	}
+	tokens, err := followTokens(path, log)
+	if err != nil {
+		return fmt.Errorf("--lease-token-file: %w", err)
+	}
+	named := a.clients
+	a.clients = func() (all []auth.Client) {
+		if named != nil {
+			all = slices.Clone(named())
+		}
+		for _, token := range tokens.Get() {
+			all = append(all, auth.Client{Role: auth.Lease, Token: token})
+		}
+		return all
+	}
+	a.files = append(a.files, followedFile{"--lease-token-file", tokens.Err})
+	return nil
+}
+
 // readAccess reads the tokens. Without one, it refuses an address beyond loopback unless --insecure-no-token is set.
 func readAccess(o runOptions, log *slog.Logger) (access, error) {
 	if slices.ContainsFunc(o.allowedHosts, func(h string) bool { return h == "" || h != "*" && strings.ContainsAny(h, "/*, ") }) {
@@ -88,6 +112,9 @@ func readAccess(o runOptions, log *slog.Logger) (access, error) {
 	}
 	a, err := followAccess(o.tokenFile, o.clientsFile, log)
 	if err != nil {
+		return access{}, err
+	}
+	if err := a.addLeaseTokens(o.leaseTokenFile, log); err != nil {
 		return access{}, err
 	}
 	if a.tokens == nil && a.clients != nil { // the gateway of this process needs a token for its API

@@ -38,6 +38,7 @@ type runOptions struct {
 	listen            string
 	tokenFile         string
 	clientsFile       string
+	leaseTokenFile    string
 	allowedHosts      []string
 	insecureNoToken   bool
 	certFile, keyFile string
@@ -65,6 +66,7 @@ func (o *runOptions) addFlags(flags *pflag.FlagSet) {
 		o.addClusterFlags(flags)
 	}
 	o.addProcessFlags(flags)
+	flags.StringVar(&o.leaseTokenFile, "lease-token-file", "", "accept the tokens in `FILE` with the role lease, for separate gateways; reloaded on change")
 	o.gateway.addFlags(flags, "gateway-", defaultGatewayAddress+" with --proxies, else off")
 	flags.StringVar(&o.user, "gateway-user", "", "set the username in COMMAND's proxy URL to `NAME`, such as session=me for a sticky session, or region=eu to select proxies; options in a client's own username win")
 	flags.StringSliceVar(&o.direct, "direct", nil,

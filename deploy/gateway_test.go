@@ -30,6 +30,26 @@ func TestGatewaysShareTheCAButNoCredentials(t *testing.T) {
 	}
 }
 
+func TestGatewaysGetATokenOfTheRoleLease(t *testing.T) {
+	t.Parallel()
+	all := parse(t, charted(t, "--set=gateway.enabled=true"))
+	const name = "proxyfleet-gateway-token"
+	if token := typed[corev1.Secret](t, all, "Secret proxyfleet/"+name).Data["token"]; len(token) < 32 {
+		t.Errorf("the token has %d bytes", len(token))
+	}
+	mounts := func(pod corev1.PodSpec, secret string) bool {
+		return slices.ContainsFunc(pod.Volumes, func(v corev1.Volume) bool { return v.Secret != nil && v.Secret.SecretName == secret })
+	}
+	gateway := typed[appsv1.Deployment](t, all, gateways).Spec.Template.Spec
+	if !mounts(gateway, name) || mounts(gateway, "proxyfleet-token") {
+		t.Errorf("the gateways mount %v, want their own token and not the admin's", gateway.Volumes)
+	}
+	replica := typed[appsv1.Deployment](t, all, "Deployment proxyfleet/proxyfleet").Spec.Template.Spec
+	if !mounts(replica, name) || !slices.Contains(replica.Containers[0].Args, "--lease-token-file=/etc/proxyfleet/gateway-token/token") {
+		t.Errorf("the replicas do not accept that token: %v", replica.Containers[0].Args)
+	}
+}
+
 func TestEachServiceSelectsItsOwnPods(t *testing.T) {
 	t.Parallel()
 	all := parse(t, charted(t, "--set=gateway.enabled=true"))

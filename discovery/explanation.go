@@ -80,6 +80,8 @@ type OpenLease struct {
 	Target string
 	// Granted may be zero where that is not known.
 	Granted, Expires time.Time
+	// Owner is the name of the token that holds it, or empty.
+	Owner string
 }
 
 // Cooldown is a time during which a proxy is not offered for a target.
@@ -90,6 +92,8 @@ type Cooldown struct {
 	Until time.Time
 	// HalfOpen reports whether Until has passed: one lease at a time may try the target until one reports ok.
 	HalfOpen bool
+	// Owner is the name of the token whose report has started it, or empty.
+	Owner string
 }
 
 // Pass is one pass of the reconciler.
@@ -189,7 +193,7 @@ func showProbe(p Probe) wire.Probe {
 }
 
 func showOpenLease(l OpenLease) wire.OpenLease {
-	return wire.OpenLease{Target: l.Target, GrantedAt: instant(l.Granted), ExpiresAt: instant(l.Expires)}
+	return wire.OpenLease{Target: l.Target, GrantedAt: instant(l.Granted), ExpiresAt: instant(l.Expires), Client: l.Owner}
 }
 
 func showCooldown(c Cooldown) wire.Cooldown {
@@ -197,7 +201,7 @@ func showCooldown(c Cooldown) wire.Cooldown {
 	if c.HalfOpen {
 		state = wire.HalfOpen
 	}
-	return wire.Cooldown{Target: c.Target, Until: instant(c.Until), State: state}
+	return wire.Cooldown{Target: c.Target, Until: instant(c.Until), State: state, Client: c.Owner}
 }
 
 func showPass(p *Pass) *wire.Pass {

@@ -5,11 +5,13 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"net"
 	"net/http"
 	"strings"
 	"time"
 	"unicode/utf8"
 
+	"github.com/proxyfleet/fleet/auth"
 	"github.com/proxyfleet/fleet/discovery/internal/wire"
 	"github.com/proxyfleet/fleet/lease"
 )
@@ -35,6 +37,7 @@ func (a *api) acquire(w http.ResponseWriter, r *http.Request) error {
 		Stay:     wire.Duration(body.StaySeconds),
 		Follows:  body.Follows,
 		Client:   cmp.Or(body.Client, clientOf(r).Name),
+		Owner:    ownerOf(clientOf(r), body.Client),
 	}
 	if body.Request != nil || body.RetryOf != "" {
 		return a.acquireForRequest(w, r, body, request)
@@ -59,6 +62,15 @@ func (a *api) acquire(w http.ResponseWriter, r *http.Request) error {
 	answer.History = reply
 	writeJSON(w, http.StatusCreated, answer)
 	return nil
+}
+
+// ownerOf returns the team of a request: the name of its token. A gateway with an unnamed token passes on the names of its own tokens,
+// or else addresses, which are no teams.
+func ownerOf(c auth.Client, named string) string {
+	if c.Name != "" || net.ParseIP(named) != nil {
+		return c.Name
+	}
+	return named
 }
 
 // await makes a call of the lease store that may wait. A shutdown ends the wait at once. If too many requests are waiting, a
@@ -267,6 +279,7 @@ func showLease(l lease.Lease) wire.Lease {
 		TTLSeconds:  int64(l.TTL / time.Second),
 		Incarnation: l.Incarnation,
 		Exit:        l.Exit,
+		Country:     l.Country,
 		Paced:       l.Paced,
 		Draining:    l.Draining,
 		Fallback:    l.Fallback,

@@ -222,6 +222,7 @@ func read(w wire.Lease) (lease.Lease, error) {
 		TTL:         wire.Duration(w.TTLSeconds),
 		Incarnation: w.Incarnation,
 		Exit:        w.Exit,
+		Country:     w.Country,
 		Paced:       w.Paced,
 		Draining:    w.Draining,
 		Fallback:    w.Fallback,

@@ -839,6 +839,9 @@ components:
       type: object
       required: [until, state]
       properties:
+        client:
+          description: the name of the token whose report has started it. It is omitted for an unnamed one, and after a restart.
+          type: string
         state:
           description: 'cooling before `until`. Afterwards it is half-open: one lease at a time may try.'
           type: string
@@ -871,8 +874,20 @@ components:
       type: object
       required: [requests, successes, tunneled, unserved, retries, bans, rateLimits, sentBytes, receivedBytes, waitMillis]
       properties:
+        assets:
+          description: the other successes that are images, scripts, styles or fonts.
+          type: integer
+          format: int64
         bans:
           description: '`bans` and `rateLimits` are the refused attempts, whatever their cause, and the reports that clients have sent to a gateway. Status 403, 451 and block pages are bans; 429 and 503 are rate limits.'
+          type: integer
+          format: int64
+        failedAtProxy:
+          description: '`failedAtSite` are the requests that have ended with a refusal or an error of the site. `failedAtProxy` are those that have not got through, or have broken off.'
+          type: integer
+          format: int64
+        failedAtSite:
+          description: '`failedAtSite` are the requests that have ended with a refusal or an error of the site. `failedAtProxy` are those that have not got through, or have broken off.'
           type: integer
           format: int64
         pageless:
@@ -885,6 +900,10 @@ components:
           format: int64
         receivedBytes:
           description: '`sentBytes` and `receivedBytes` are the bytes on the connections to proxies, with headers and handshakes.'
+          type: integer
+          format: int64
+        reported:
+          description: the pages that clients have loaded through tunnels, and reported to a gateway. `requests` do not include them.
           type: integer
           format: int64
         requests:
@@ -997,6 +1016,10 @@ components:
       description: what has been added for one key.
       type: object
       properties:
+        assets:
+          description: the other successes that are images, scripts, styles or fonts.
+          type: integer
+          format: int64
         bans:
           description: '`bans` and `rateLimits` are the refused attempts, whatever their cause, and the reports that clients have sent to a gateway. Status 403, 451 and block pages are bans; 429 and 503 are rate limits.'
           type: integer
@@ -1007,6 +1030,14 @@ components:
         country:
           description: the code, in lower case, that the request has chosen on a proxy that serves any country. Only byte limits read it.
           type: string
+        failedAtProxy:
+          description: '`failedAtSite` are the requests that have ended with a refusal or an error of the site. `failedAtProxy` are those that have not got through, or have broken off.'
+          type: integer
+          format: int64
+        failedAtSite:
+          description: '`failedAtSite` are the requests that have ended with a refusal or an error of the site. `failedAtProxy` are those that have not got through, or have broken off.'
+          type: integer
+          format: int64
         pageless:
           description: the successes whose status is that of a redirect or of a client error, such as 301, 401 or 404.
           type: integer
@@ -1020,6 +1051,10 @@ components:
           format: int64
         receivedBytes:
           description: '`sentBytes` and `receivedBytes` are the bytes on the connections to proxies, with headers and handshakes.'
+          type: integer
+          format: int64
+        reported:
+          description: the pages that clients have loaded through tunnels, and reported to a gateway. `requests` do not include them.
           type: integer
           format: int64
         requests:
@@ -1194,6 +1229,9 @@ components:
         blockedText:
           description: the text by which the target's rule matches block pages, if any. The client reports a match in `finish`.
           type: string
+        country:
+          description: the code that a selector has put into the login of the proxy. Since 0.7.0.
+          type: string
         draining:
           description: asks the holder to take another lease for new requests.
           type: boolean
@@ -1317,6 +1355,9 @@ components:
       type: object
       required: [leaseID, proxy, expiresAt, ttlSeconds]
       properties:
+        country:
+          description: the code that a selector has put into the login of the proxy. Since 0.7.0.
+          type: string
         draining:
           description: asks the holder to take another lease for new requests.
           type: boolean
@@ -1432,6 +1473,9 @@ components:
       type: object
       required: [namespace, proxy, expiresAt]
       properties:
+        client:
+          description: the name of the token that holds it. It is omitted for an unnamed one, and after a restart.
+          type: string
         expiresAt:
           description: when the lease expires.
           type: string
@@ -1514,7 +1558,7 @@ components:
           description: counts those that are not Ready, were just found unhealthy, or are suspended.
           type: integer
     Observation:
-      description: how some attempts through one proxy have ended. It holds nothing of a request or a page but Title and Redirect.
+      description: how some attempts through one proxy have ended. It holds nothing of a request or a page but `host`, Title and Redirect.
       type: object
       required: [target, proxy, result, count]
       properties:
@@ -1525,8 +1569,11 @@ components:
         credentials:
           description: '`credentials` reports whether the request had a cookie or a key, and `session` whether it had a session.'
           type: boolean
+        host:
+          description: set for the errors and refusals of a host that has served no page under inspection, and for its first page. Assets and robots.txt are no pages.
+          type: string
         inspected:
-          description: whether the site has seen the TLS handshake of a gateway in place of the client's. It is not set for a success that bot protections grant any client, such as robots.txt.
+          description: whether the site has seen the TLS handshake of a gateway in place of the client's.
           type: boolean
         moved:
           description: whether the site has last seen a cookie, the Authorization or the signed link of the request at another address. If the site then redirects to a login, the result is "forbidden".
@@ -1572,6 +1619,9 @@ components:
       type: object
       required: [expiresAt]
       properties:
+        client:
+          description: the name of the token that holds it. It is omitted for an unnamed one, and after a restart.
+          type: string
         expiresAt:
           description: when the lease expires.
           type: string
@@ -1926,6 +1976,9 @@ components:
       type: object
       required: [proxy, until, state, inARow]
       properties:
+        client:
+          description: the name of the token whose report has started it. It is omitted for an unnamed one, and after a restart.
+          type: string
         exit:
           description: the address that the cooldown belongs to, if it is known.
           type: string
@@ -2304,6 +2357,9 @@ components:
           description: '`intervalSeconds`, `rate` and `maxPerProxy` are its limits.'
           type: number
           format: double
+        selector:
+          description: the attributes of its proxies, as in country=DE,kind=residential.
+          type: string
     Traffic:
       description: what the server has counted.
       type: object

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -77,6 +78,8 @@ func cooldownListing(list client.CooldownList) listing {
 		Header: []string{"PROXY", "TARGET", "STATE", "UNTIL", "REPORT", "REPORTED", "IN A ROW", "EXIT"},
 		Minor:  []string{"EXIT", "IN A ROW", "REPORTED", "STATE", "REPORT"},
 	}
+	named := slices.ContainsFunc(list.Cooldowns, func(c client.ProxyCooldown) bool { return c.Client != "" })
+	layout.Header = withClient(named, layout.Header, "CLIENT")
 	l := listing{document: list, layout: layout,
 		empty: "No cooldowns found.", summary: fmt.Sprintf("%d cooldowns", list.Count)}
 	if n := len(list.Cooldowns); n < list.Count {
@@ -84,8 +87,8 @@ func cooldownListing(list client.CooldownList) listing {
 	}
 	for _, c := range list.Cooldowns {
 		cells := func(state string) []string {
-			return []string{c.Proxy, cmp.Or(c.Target, "(all)"), state, stamp(c.Until), cmp.Or(c.Result, "-"), ago(list.At, c.Since),
-				strconv.Itoa(c.InARow), cmp.Or(c.Exit, "-")}
+			return withClient(named, []string{c.Proxy, cmp.Or(c.Target, "(all)"), state, stamp(c.Until), cmp.Or(c.Result, "-"), ago(list.At, c.Since),
+				strconv.Itoa(c.InARow), cmp.Or(c.Exit, "-")}, c.Client)
 		}
 		name := c.Proxy + " " + c.Target
 		l.items = append(l.items, item{key: name + " " + c.Exit, name: name, state: c.State + stamp(c.Until), rows: [][]string{cells(c.State)}, gone: cells("ended")})

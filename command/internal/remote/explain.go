@@ -214,7 +214,7 @@ func (e explanation) leases() [][]string {
 		if !l.GrantedAt.IsZero() {
 			granted = "granted " + ago(e.At, l.GrantedAt)
 		}
-		return cells(cmp.Or(l.Target, "no target"), granted, "ends "+until(e.At, l.ExpiresAt))
+		return cells(cmp.Or(l.Target, "no target"), granted, "ends "+until(e.At, l.ExpiresAt)+byClient("held", l.Client))
 	})
 }
 
@@ -224,8 +224,15 @@ func (e explanation) cooldowns() [][]string {
 		if c.State != "cooling" {
 			what = "may be tried by one lease at a time"
 		}
-		return cells(cmp.Or(c.Target, "every target"), what)
+		return cells(cmp.Or(c.Target, "every target"), what+byClient("reported", c.Client))
 	})
+}
+
+func byClient(verb, name string) string {
+	if name == "" {
+		return ""
+	}
+	return ", " + verb + " by " + name
 }
 
 // firstOf formats up to maxRows elements.

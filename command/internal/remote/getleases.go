@@ -53,12 +53,14 @@ func (q *leaseQuery) list(ctx context.Context, fleet *client.Client) (listing, e
 		Header: q.row("NAMESPACE", "ID", "PROXY", "TARGET", "GRANTED", "EXPIRES"),
 		Minor:  []string{"GRANTED", "EXPIRES", "TARGET"},
 	}
+	named := slices.ContainsFunc(list.Leases, func(l client.ListedLease) bool { return l.Client != "" })
+	layout.Header = withClient(named, layout.Header, "CLIENT")
 	l := listing{document: list, layout: layout, empty: q.none("open leases")}
 	proxies, alike := map[string]bool{}, map[string]int{}
 	for _, open := range list.Leases {
 		proxies[open.Namespace+"/"+open.Proxy] = true
 		cells := func(expires string) []string {
-			return q.row(open.Namespace, open.LeaseID, open.Proxy, cmp.Or(open.Target, "-"), stamp(open.GrantedAt), expires)
+			return withClient(named, q.row(open.Namespace, open.LeaseID, open.Proxy, cmp.Or(open.Target, "-"), stamp(open.GrantedAt), expires), open.Client)
 		}
 		key, expires := row(open.Namespace, open.Proxy, stamp(open.GrantedAt), open.Target, open.LeaseID), stamp(open.ExpiresAt)
 		alike[key]++ // without IDs, leases may look the same
@@ -68,6 +70,14 @@ func (q *leaseQuery) list(ctx context.Context, fleet *client.Client) (listing, e
 	}
 	l.summary = fmt.Sprintf("%d leases; proxies in use: %d", len(list.Leases), len(proxies))
 	return l, nil
+}
+
+// withClient adds the name of a token to a row, if any row of its table has one.
+func withClient(named bool, row []string, name string) []string {
+	if !named {
+		return row
+	}
+	return append(row, cmp.Or(name, "-"))
 }
 
 // row returns the cells that the flags ask for.

@@ -48,7 +48,7 @@ gateway:
     minReplicas: 2
     maxReplicas: 10
     targetCPUUtilizationPercentage: 70
-  # The Secret whose key "token" the gateways send to the API. The role lease is enough. Defaults to the admin token above.
+  # The Secret whose key "token" the gateways send to the API. Defaults to RELEASE-gateway-token, which the chart makes with the role lease.
   token:
     secretName: ""
   resources:

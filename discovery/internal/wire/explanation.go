@@ -79,6 +79,8 @@ type OpenLease struct {
 	GrantedAt time.Time `json:"grantedAt,omitzero"`
 	// ExpiresAt is when the lease expires.
 	ExpiresAt time.Time `json:"expiresAt"`
+	// Client is the name of the token that holds it. It is omitted for an unnamed one, and after a restart.
+	Client string `json:"client,omitempty"`
 }
 
 // Cooldown is a time during which a proxy is not offered for a target.
@@ -89,6 +91,8 @@ type Cooldown struct {
 	Until time.Time `json:"until"`
 	// State is cooling before Until. Afterwards it is half-open: one lease at a time may try.
 	State string `json:"state"`
+	// Client is the name of the token whose report has started it. It is omitted for an unnamed one, and after a restart.
+	Client string `json:"client,omitempty"`
 }
 
 // The states of a cooldown.

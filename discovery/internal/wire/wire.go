@@ -173,6 +173,8 @@ type Lease struct {
 	Incarnation string `json:"incarnation,omitempty"`
 	// Exit is the address that sites see, if it is known.
 	Exit string `json:"exit,omitempty"`
+	// Country is the code that a selector has put into the login of the proxy. Since 0.7.0.
+	Country string `json:"country,omitempty"`
 	// Paced reports whether each request after the first needs to be admitted.
 	Paced bool `json:"paced,omitempty"`
 	// Draining asks the holder to take another lease for new requests.

@@ -91,3 +91,14 @@ labels:
   - protocol: TCP
     port: 53
 {{- end }}
+
+{{/* The Secret with the token of the gateways. Gateways that have the admin token keep it, because crawlers may log in with it. */}}
+{{- define "proxyfleet.gatewayTokenSecret" -}}
+{{- $name := printf "%s-gateway-token" .Release.Name }}
+{{- range ((((lookup "apps/v1" "Deployment" .Release.Namespace (printf "%s-gateway" .Release.Name)).spec).template).spec).volumes }}
+{{- if and (eq .name "token") (eq .secret.secretName $.Values.token.secretName) }}
+{{- $name = .secret.secretName }}
+{{- end }}
+{{- end }}
+{{- (.Values.gateway.token).secretName | default $name }}
+{{- end }}

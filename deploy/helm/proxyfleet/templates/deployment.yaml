@@ -67,6 +67,9 @@ spec:
         - --listen=:8090
         - --token-file=/etc/proxyfleet/token/token
         - --clients-file=/etc/proxyfleet/clients/clients
+        {{- if (.Values.gateway).enabled }}
+        - --lease-token-file=/etc/proxyfleet/gateway-token/token
+        {{- end }}
         - --metrics-listen=:8091
         - --gateway-listen=:8888
         - --gateway-max-connections=2048
@@ -156,6 +159,11 @@ spec:
         - name: token
           mountPath: /etc/proxyfleet/token
           readOnly: true
+        {{- if (.Values.gateway).enabled }}
+        - name: gateway-token
+          mountPath: /etc/proxyfleet/gateway-token
+          readOnly: true
+        {{- end }}
         - name: tmp
           mountPath: /tmp
         {{- if .Values.tls.secretName }}
@@ -187,6 +195,11 @@ spec:
       - name: token
         secret:
           secretName: {{ .Values.token.secretName }}
+      {{- if (.Values.gateway).enabled }}
+      - name: gateway-token
+        secret:
+          secretName: {{ .Release.Name }}-gateway-token
+      {{- end }}
       - name: tmp
         emptyDir:
           medium: Memory

@@ -159,7 +159,7 @@ spec:
           optional: true
       - name: token
         secret:
-          secretName: {{ (.Values.gateway.token).secretName | default .Values.token.secretName }}
+          secretName: {{ include "proxyfleet.gatewayTokenSecret" . }}
       {{- with .Values.tls.secretName }}
       - name: tls
         secret:
