@@ -13,6 +13,8 @@ import (
 
 	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/internal/decorator"
+	"github.com/proxyfleet/fleet/internal/guarded"
+	"github.com/proxyfleet/fleet/internal/panics"
 	"github.com/proxyfleet/fleet/internal/scheduler"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/provider"
@@ -30,12 +32,17 @@ type Fleet struct {
 }
 
 // New makes a fleet. It starts nothing and calls neither store nor provider; its error holds all problems of the configuration.
+//
+// A fleet has no garbage collection, so an instance whose record is lost, or whose create takes effect very late, keeps running. With
+// providers, use package [github.com/proxyfleet/fleet/service], or run a [github.com/proxyfleet/fleet/gc.Sweeper] beside the fleet.
+//
+// A panic of the store or a provider is an error of that call, and one of the prober is a failed probe. The log gets the stack.
 func New(c Config) (*Fleet, error) {
 	problems := c.validate()
 	c = c.withDefaults()
+	c = c.withGuards()
 	f := &Fleet{cfg: c, explainCalls: map[string]chan struct{}{}}
-	for name, p := range c.Providers {
-		warnIfHidden(c.Logger, name, p)
+	for name := range c.Providers {
 		f.explainCalls[name] = make(chan struct{}, maxExplainCalls)
 	}
 	var healthErr, leaseErr error
@@ -61,6 +68,18 @@ func New(c Config) (*Fleet, error) {
 		ExternalWorkers: c.ExternalWorkers,
 	})
 	return f, nil
+}
+
+// withGuards turns the panics of the store and the providers into errors. The health engine guards the prober itself.
+func (c Config) withGuards() Config {
+	guard := panics.NewGuard(c.Logger, c.Recorder)
+	c.Store = guarded.Store(c.Store, guard)
+	c.Providers = maps.Clone(c.Providers)
+	for name, p := range c.Providers {
+		warnIfHidden(c.Logger, name, p)
+		c.Providers[name] = guarded.Provider(p, guard)
+	}
+	return c
 }
 
 // warnIfHidden names the optional interfaces that a provider has lost to a wrapper.
@@ -135,7 +154,10 @@ func (f *Fleet) Run(ctx context.Context) error {
 			start(&running, providers, fmt.Sprintf("provider %q", name), r.Run)
 		}
 	}
-	if f.waitUntilListening(ctx) {
+	switch err := f.waitUntilListening(ctx); {
+	case panics.Is(err): // any other error means that the fleet is stopping
+		start(&passing, ctx, "start", func(context.Context) error { return err })
+	case err == nil:
 		start(&passing, ctx, "probes", f.engine.Run)
 		start(&passing, ctx, "watch of the store", f.scheduler.Run)
 	}
@@ -148,14 +170,19 @@ func (f *Fleet) Run(ctx context.Context) error {
 }
 
 // waitUntilListening waits until the providers that serve proxies in this process have opened their listeners, so that no lease
-// names a closed port. It reports whether they have.
-func (f *Fleet) waitUntilListening(ctx context.Context) bool {
-	for _, p := range f.cfg.Providers {
-		if o, ok := provider.As[provider.Opener](p); ok && o.Opened(ctx) != nil {
-			return false
+// names a closed port.
+func (f *Fleet) waitUntilListening(ctx context.Context) error {
+	for name, p := range f.cfg.Providers {
+		o, ok := provider.As[provider.Opener](p)
+		if !ok {
+			continue
+		}
+		err := o.Opened(ctx)
+		if err != nil {
+			return fmt.Errorf("provider %q: %w", name, err)
 		}
 	}
-	return true
+	return nil
 }
 
 // Queued returns how many proxies wait for a pass, by provider; the key "" counts proxies without a provider. It is cheap, and

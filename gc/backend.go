@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/panics"
 	"github.com/proxyfleet/fleet/provider"
 )
 
@@ -21,17 +22,24 @@ const (
 // new calls fail, so that they do not pile up.
 type backend struct {
 	provider provider.Provider
+	guard    *panics.Guard
 	lost     atomic.Int32 // calls that were given up and have not returned
 }
 
 // list lists the instances.
 func (b *backend) list(ctx context.Context) ([]provider.Instance, error) {
-	return await(ctx, b, b.provider.List)
+	return await(ctx, b, func(ctx context.Context) (_ []provider.Instance, err error) {
+		defer b.guard.Recover(panics.Provider, "List", &err)
+		return b.provider.List(ctx)
+	})
 }
 
 // delete deletes an instance.
 func (b *backend) delete(ctx context.Context, ref provider.Ref) error {
-	_, err := await(ctx, b, func(ctx context.Context) (struct{}, error) { return struct{}{}, b.provider.Delete(ctx, ref) })
+	_, err := await(ctx, b, func(ctx context.Context) (_ struct{}, err error) {
+		defer b.guard.Recover(panics.Provider, "Delete", &err)
+		return struct{}{}, b.provider.Delete(ctx, ref)
+	})
 	return err
 }
 

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"go.opentelemetry.io/otel/trace"
+
+	"github.com/proxyfleet/fleet/internal/panics"
 )
 
 // sweepTimeout bounds a sweep, so that a provider whose deletions hang does not keep the others from the next one.
@@ -40,6 +42,11 @@ func New(c Config) (*Sweeper, error) {
 		return nil, err
 	}
 	c = c.withDefaults()
+	guard, live := panics.NewGuard(c.Logger, c.Recorder), c.Live
+	c.Live = func(ctx context.Context) (_ map[string]Held, err error) {
+		defer guard.Recover(panics.ProxyStore, "Live", &err)
+		return live(ctx)
+	}
 	s := &Sweeper{
 		cfg:      c,
 		backends: map[string]*backend{},
@@ -48,7 +55,7 @@ func New(c Config) (*Sweeper, error) {
 		allowed:  map[string]int{},
 	}
 	for name, p := range c.Providers {
-		s.backends[name] = &backend{provider: p}
+		s.backends[name] = &backend{provider: p, guard: guard}
 	}
 	return s, nil
 }

@@ -10,11 +10,14 @@ import (
 	"time"
 
 	"go.opentelemetry.io/otel/trace"
+
+	"github.com/proxyfleet/fleet/internal/panics"
 )
 
 // Engine probes the targets that it is given and keeps a verdict on each. All methods may be called at any time from any
 // goroutine; they are cheap and never wait for a probe.
 type Engine struct {
+	guard   *panics.Guard
 	cfg     Config
 	tracer  trace.Tracer
 	events  *eventQueue
@@ -40,6 +43,7 @@ func New(cfg Config) (*Engine, error) {
 	}
 	cfg = cfg.withDefaults()
 	return &Engine{
+		guard:    panics.NewGuard(cfg.Logger, cfg.Recorder),
 		cfg:      cfg,
 		tracer:   cfg.TracerProvider.Tracer("github.com/proxyfleet/fleet/health"),
 		events:   newEventQueue(),

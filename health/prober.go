@@ -14,8 +14,8 @@ type Prober interface {
 	//
 	// If the target's URL is its ExitURL, Probe should set [Result.Exit]. Otherwise the engine knows no exits.
 	//
-	// Failing is a result, never an error or a panic. The engine counts every result except those of [PartyLocal], which it
-	// logs, those of [PartyCanceled], with which a prober may omit a probe, and those of probes that it canceled itself.
+	// Failing is a result, and a panic counts as one of [PartyConfig]. The engine counts every result except those of [PartyLocal],
+	// which it logs, those of [PartyCanceled], with which a prober may omit a probe, and those of probes that it canceled itself.
 	// Probe is called from several goroutines at once, but never for two probes of one key.
 	Probe(ctx context.Context, t Target) Result
 }

@@ -9,6 +9,8 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/trace"
+
+	"github.com/proxyfleet/fleet/internal/panics"
 )
 
 // probe is a running probe.
@@ -106,7 +108,10 @@ func (e *Engine) request(ctx context.Context, t Target) Result {
 	defer cancel()
 	ctx, span := e.tracer.Start(ctx, "health.probe", trace.WithNewRoot(), trace.WithAttributes(attribute.String("proxy", t.Key)))
 	defer span.End()
-	r := e.cfg.Prober.Probe(ctx, t)
+	r, err := e.callProber(ctx, t)
+	if err != nil { // it counts as a failure, because probers tend to panic over a proxy that does not answer
+		r = Result{Party: PartyConfig, Message: err.Error()}
+	}
 	if r.At.IsZero() {
 		r.At = time.Now()
 	}
@@ -115,6 +120,12 @@ func (e *Engine) request(ctx context.Context, t Target) Result {
 		span.SetStatus(codes.Error, r.Message)
 	}
 	return r
+}
+
+// callProber returns an error only after a panic.
+func (e *Engine) callProber(ctx context.Context, t Target) (_ Result, err error) {
+	defer e.guard.Recover(panics.Prober, "Probe", &err)
+	return e.cfg.Prober.Probe(ctx, t), nil
 }
 
 // finish counts the results of a probe, and puts the target back into the schedule.

@@ -13,6 +13,7 @@ type Gateway struct {
 	refusals                          map[string]prometheus.Counter
 	attempts, sent, received, dropped prometheus.Counter
 	waited, firstByte                 prometheus.Histogram
+	panics                            *prometheus.CounterVec // of the process
 }
 
 // NewGateway adds the series of crawled requests. All gateways and transports of a process share them, so further calls return the
@@ -39,6 +40,7 @@ func (p *Process) newGateway() (*Gateway, error) {
 		refusals: byValue(refusals, "login", "forbidden", "bad_request", "no_match", "unhealthy", "in_cooldown", "at_capacity", "paced",
 			"byte_limit", "session_limit", "unavailable", "abandoned", "proxy_failed", "timeout"),
 		attempts:  prometheus.NewCounter(opts("attempts_total", "Attempts made by completed tunnels and requests.")),
+		panics:    p.panics,
 		sent:      bytes.WithLabelValues("sent"),
 		received:  bytes.WithLabelValues("received"),
 		dropped:   prometheus.NewCounter(opts("access_log_dropped_total", "Dropped access log lines.")),

@@ -73,6 +73,7 @@ func New(c Config) (*Metrics, error) {
 // used concurrently.
 type Process struct {
 	requests *requests
+	panics   *prometheus.CounterVec
 	registry *prometheus.Registry
 	log      *slog.Logger
 	known    providers
@@ -82,6 +83,9 @@ type Process struct {
 	// perProxy has the series of each proxy. It is registry itself if the caller has given that.
 	perProxy *prometheus.Registry
 	current  atomic.Pointer[probes] // of the current fleet, or nil
+
+	mu  sync.Mutex
+	own []prometheus.Collector // the series of the process that are registered
 }
 
 // NewProcess returns the metrics of a process that runs a fleet only at times, such as a replica while it leads. It fails if a
@@ -92,6 +96,7 @@ func NewProcess(c Config) (*Process, error) {
 	}
 	p := &Process{requests: newRequests(), registry: c.Registry, perProxy: c.Registry, log: c.Logger, known: newProviders(c.Providers)}
 	p.shared = c.Registerer
+	p.panics = newPanics()
 	p.gateway = sync.OnceValues(p.newGateway)
 	if p.log == nil {
 		p.log = slog.New(slog.DiscardHandler)
@@ -100,7 +105,7 @@ func NewProcess(c Config) (*Process, error) {
 		p.registry, p.perProxy = prometheus.NewRegistry(), prometheus.NewRegistry()
 		p.registry.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	}
-	return p, p.register(p.requests, buildInfo(c.Version))
+	return p, p.register(p.requests, p.panics, buildInfo(c.Version))
 }
 
 // NewFleet adds the series of a fleet, which begin at zero. There is one fleet at a time: call [Metrics.Forget] on the previous
@@ -124,7 +129,11 @@ func (p *Process) NewFleet() (*Metrics, error) {
 // add registers series of the fleet.
 func (m *Metrics) add(series ...prometheus.Collector) error {
 	m.fleet = append(m.fleet, series...)
-	return m.register(series...)
+	var problems []error
+	for _, s := range series {
+		problems = append(problems, m.registerIn(m.registry, s))
+	}
+	return errors.Join(problems...)
 }
 
 // Forget removes the series of the fleet and their sources. The series of the process stay.
@@ -141,10 +150,28 @@ func (p *Process) Requested(route string, code int, took time.Duration) {
 	p.requests.requested(route, code, took)
 }
 
+// Unregister removes the series of the process from Config.Registry or Config.Registerer, so that another Process can take its place
+// there. Call it after closing the service, which removes those of the fleet. The Process must not be used for another service.
+func (p *Process) Unregister() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, s := range p.own {
+		p.unregisterIn(p.registry, s)
+	}
+	p.own = nil
+}
+
+// register adds series of the process.
 func (p *Process) register(series ...prometheus.Collector) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	var problems []error
 	for _, s := range series {
-		problems = append(problems, p.registerIn(p.registry, s))
+		err := p.registerIn(p.registry, s)
+		if err == nil { // or Unregister would remove the series of another Process
+			p.own = append(p.own, s)
+		}
+		problems = append(problems, err)
 	}
 	return errors.Join(problems...)
 }

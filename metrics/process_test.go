@@ -27,7 +27,8 @@ func TestFleetOfATerm(t *testing.T) {
 	process.Requested("GET /v1/proxies", http.StatusOK, time.Second)
 	before := scrape(t, handler)
 	for line := range strings.SplitSeq(before, "\n") {
-		if strings.HasPrefix(line, "proxyfleet_") && !strings.HasPrefix(line, "proxyfleet_api_") && !strings.HasPrefix(line, "proxyfleet_build_info") {
+		ofProcess := strings.HasPrefix(line, "proxyfleet_api_") || strings.HasPrefix(line, "proxyfleet_build_info") || strings.HasPrefix(line, "proxyfleet_panics_")
+		if strings.HasPrefix(line, "proxyfleet_") && !ofProcess {
 			t.Errorf("a process without a fleet exports %s", line)
 		}
 	}

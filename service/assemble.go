@@ -8,6 +8,8 @@ import (
 	"github.com/proxyfleet/fleet"
 	"github.com/proxyfleet/fleet/discovery"
 	"github.com/proxyfleet/fleet/internal/decorator"
+	"github.com/proxyfleet/fleet/internal/guarded"
+	"github.com/proxyfleet/fleet/internal/panics"
 	"github.com/proxyfleet/fleet/internal/text/label"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/metrics"
@@ -24,7 +26,10 @@ func (s *Service) assemble() (err error) {
 	if s.metrics, err = newMetrics(s.cfg); err != nil {
 		return err
 	}
-	providers, err := openProviders(s.cfg, s.metrics)
+	guard := panics.NewGuard(s.cfg.Logger, s.metrics)
+	s.store = s.cfg.Store
+	s.cfg.Store = guarded.Store(s.store, guard)
+	providers, err := openProviders(s.cfg, s.metrics, guard)
 	if err != nil {
 		return err
 	}
@@ -32,7 +37,7 @@ func (s *Service) assemble() (err error) {
 	var fleetErr, monitorErr, gcErr error
 	s.fleet, fleetErr = s.newFleet(providers)
 	s.monitor, monitorErr = newMonitor(s.cfg, providers)
-	s.collector, gcErr = newCollector(s.cfg, providers, s.metrics)
+	s.collector, gcErr = newCollector(s.cfg, s.store, providers, s.metrics)
 	if err := errors.Join(fleetErr, monitorErr, gcErr); err != nil {
 		return err
 	}
@@ -70,15 +75,15 @@ func newMetrics(c Config) (_ *metrics.Metrics, err error) {
 	return m, nil
 }
 
-// openProviders returns the providers by name, with metrics and spans around their calls.
-func openProviders(c Config, m *metrics.Metrics) (map[string]provider.Provider, error) {
+// openProviders returns the providers by name, with a guard, metrics and spans around their calls.
+func openProviders(c Config, m *metrics.Metrics, guard *panics.Guard) (map[string]provider.Provider, error) {
 	env := provider.Environment{Fleet: c.Fleet, StateDir: c.ProviderDir, Kubeconfig: c.Kubeconfig, Logger: c.Logger, TracerProvider: c.TracerProvider}
 	providers, err := provider.Open(c.Providers, c.ProviderTypes, env)
 	if err != nil {
 		return nil, err
 	}
 	for name, p := range providers {
-		providers[name] = provider.WithTracing(provider.WithRecorder(p, name, m), name, c.TracerProvider)
+		providers[name] = provider.WithTracing(provider.WithRecorder(guarded.Provider(p, guard), name, m), name, c.TracerProvider)
 	}
 	return providers, nil
 }

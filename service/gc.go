@@ -3,6 +3,7 @@ package service
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"maps"
 	"sync"
 
@@ -22,7 +23,8 @@ type collector interface {
 	heldBack() map[string]int
 }
 
-func newCollector(c Config, providers map[string]provider.Provider, recorder gc.Recorder) (collector, error) {
+// newCollector needs the store without its guard, to find a wrapper that hides its restriction.
+func newCollector(c Config, unguarded proxy.Store, providers map[string]provider.Provider, recorder gc.Recorder) (collector, error) {
 	if c.GC.OffReason != "" {
 		c.Logger.Warn("garbage collection is off", "reason", c.GC.OffReason)
 		return noSweeper{discovery.NotOffered("garbage collection is off: " + c.GC.OffReason)}, nil
@@ -32,7 +34,7 @@ func newCollector(c Config, providers map[string]provider.Provider, recorder gc.
 		Fleet:           c.Fleet,
 		Providers:       providers,
 		Live:            live(c.Store),
-		Restricted:      restricted(c),
+		Restricted:      restricted(unguarded, c.Logger),
 		AllowRestricted: c.GC.AllowRestricted,
 		Interval:        c.GC.Interval,
 		MinAge:          c.GC.MinAge,
@@ -44,12 +46,12 @@ func newCollector(c Config, providers map[string]provider.Provider, recorder gc.
 }
 
 // restricted reports whether the store shows only some of the fleet's records.
-func restricted(c Config) bool {
+func restricted(store proxy.Store, log *slog.Logger) bool {
 	type restrictable interface{ Restricted() bool }
-	if decorator.Hides[restrictable](c.Store) {
-		c.Logger.Warn("a wrapper hides whether the store is restricted, so garbage collection may delete instances that are in use: add the method Unwrap() proxy.Store")
+	if decorator.Hides[restrictable](store) {
+		log.Warn("a wrapper hides whether the store is restricted, so garbage collection may delete instances that are in use: add the method Unwrap() proxy.Store")
 	}
-	s, ok := decorator.As[restrictable](c.Store)
+	s, ok := decorator.As[restrictable](store)
 	return ok && s.Restricted()
 }
 

@@ -32,6 +32,7 @@ import (
 // Service is one complete fleet. It runs once. Its methods may be called concurrently, except for Apply and Close.
 type Service struct {
 	cfg         Config
+	store       proxy.Store // that of cfg, without the guard against panics
 	files       files
 	documents   *documents
 	metrics     *metrics.Metrics
@@ -213,7 +214,7 @@ func (s *Service) MetricsHandler() http.Handler { return s.metrics.Handler() }
 func (s *Service) Fleet() *fleet.Fleet { return s.fleet }
 
 // Store returns the store of the records, wherever they are kept.
-func (s *Service) Store() proxy.Store { return s.cfg.Store }
+func (s *Service) Store() proxy.Store { return s.store }
 
 // State returns the store in [Config.StateFile], where the caller declares proxies. It is nil without that file.
 func (s *Service) State() *bolt.Store { return s.files.state }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/metrics"
 	"github.com/proxyfleet/fleet/traffic"
 )
 
@@ -52,7 +53,7 @@ const maxEnded = 1 << 14
 // probeRecorder also gives the bytes of probes to a ledger, and keeps an instance from inheriting the traffic of an earlier one
 // with its name. The health engine calls it with a lock held.
 type probeRecorder struct {
-	health.Recorder
+	*metrics.Metrics
 	ledger *traffic.Ledger
 	ended  map[string]bool // the proxies whose instance has ended, until the next one is probed
 }
@@ -63,7 +64,7 @@ func (p probeRecorder) Probed(key string, r health.Result) {
 		p.ledger.ForgetProxy(key)
 	}
 	p.ledger.AddProbe(r.Bytes)
-	p.Recorder.Probed(key, r)
+	p.Metrics.Probed(key, r)
 }
 
 func (p probeRecorder) Forgotten(key string) {
@@ -72,5 +73,5 @@ func (p probeRecorder) Forgotten(key string) {
 	}
 	p.ended[key] = true
 	p.ledger.ForgetProxy(key)
-	p.Recorder.Forgotten(key)
+	p.Metrics.Forgotten(key)
 }

@@ -16,14 +16,14 @@ func As[T, I any](v I) (T, bool) {
 }
 
 // Hides reports whether v's chain lacks the interface T only because a wrapper lacks Unwrap. A wrapper is a struct with a field of
-// type I.
+// type I, which may be promoted.
 func Hides[T, I any](v I) bool {
 	_, ok := As[T](v)
 	return !ok && holds[T, I](reflect.ValueOf(v), maxDepth)
 }
 
 // maxDepth ends the search in wrappers that refer to each other.
-const maxDepth = 8
+const maxDepth = 16
 
 func holds[T, I any](v reflect.Value, depth int) bool {
 	if !v.IsValid() || depth == 0 {
@@ -36,7 +36,10 @@ func holds[T, I any](v reflect.Value, depth int) bool {
 	if v.Kind() != reflect.Struct {
 		return false
 	}
-	for _, field := range v.Fields() {
+	for declared, field := range v.Fields() {
+		if declared.Anonymous && field.Kind() == reflect.Struct && holds[T, I](field, depth) {
+			return true
+		}
 		if field.Type() == reflect.TypeFor[I]() && holds[T, I](field.Elem(), depth-1) {
 			return true
 		}

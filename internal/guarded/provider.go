@@ -1,0 +1,165 @@
+// Package guarded wraps the providers and the store of a fleet, so that their panics become errors.
+//
+// Optional interfaces are found through Unwrap, which leads past a wrapper. So each one that a part has gets a wrapper of its own.
+package guarded
+
+import (
+	"context"
+	"strings"
+
+	"github.com/proxyfleet/fleet/internal/panics"
+	"github.com/proxyfleet/fleet/provider"
+)
+
+// Provider returns p with a guard around all its methods. A panic is a transient error, which leaves the outcome of the call open.
+func Provider(p provider.Provider, g *panics.Guard) provider.Provider {
+	var all provider.Provider = required{link{p, g}}
+	if inner, ok := provider.As[provider.Runner](p); ok {
+		all = runner{link{all, g}, inner}
+	}
+	if inner, ok := provider.As[provider.Opener](p); ok {
+		all = opener{link{all, g}, inner}
+	}
+	if inner, ok := provider.As[provider.Watcher](p); ok {
+		all = watcher{link{all, g}, inner}
+	}
+	if inner, ok := provider.As[provider.Checker](p); ok {
+		all = checker{link{all, g}, inner}
+	}
+	if inner, ok := provider.As[shortIDs](p); ok {
+		all = shortener{link{all, g}, inner}
+	}
+	if inner, ok := provider.As[provider.Accounter](p); ok {
+		all = accounter{link{all, g}, inner}
+	}
+	if inner, ok := provider.As[provider.Delayer](p); ok {
+		all = delayer{link{all, g}, inner}
+	}
+	return all
+}
+
+// link is one wrapper in the chain.
+type link struct {
+	provider.Provider
+	guard *panics.Guard
+}
+
+func (l link) Unwrap() provider.Provider { return l.Provider }
+
+func call[T any](g *panics.Guard, method string, do func() (T, error)) (result T, err error) {
+	var panicked error
+	defer func() {
+		if panicked != nil {
+			err = &provider.Error{Op: strings.ToLower(method), Class: provider.ErrTransient, Reason: "Panicked", Err: panicked}
+		}
+	}()
+	defer g.Recover(panics.Provider, method, &panicked)
+	return do()
+}
+
+type required struct{ link }
+
+func (p required) Plan(r provider.Request) (string, error) {
+	return call(p.guard, "Plan", func() (string, error) { return p.Provider.Plan(r) })
+}
+
+func (p required) Create(ctx context.Context, r provider.Request) (provider.Instance, error) {
+	return call(p.guard, "Create", func() (provider.Instance, error) { return p.Provider.Create(ctx, r) })
+}
+
+func (p required) Get(ctx context.Context, ref provider.Ref) (provider.Instance, error) {
+	return call(p.guard, "Get", func() (provider.Instance, error) { return p.Provider.Get(ctx, ref) })
+}
+
+func (p required) Delete(ctx context.Context, ref provider.Ref) error {
+	_, err := call(p.guard, "Delete", func() (struct{}, error) { return struct{}{}, p.Provider.Delete(ctx, ref) })
+	return err
+}
+
+func (p required) List(ctx context.Context) ([]provider.Instance, error) {
+	return call(p.guard, "List", func() ([]provider.Instance, error) { return p.Provider.List(ctx) })
+}
+
+type runner struct {
+	link
+	inner provider.Runner
+}
+
+func (p runner) Run(ctx context.Context) (err error) {
+	defer p.guard.Recover(panics.Provider, "Run", &err)
+	return p.inner.Run(ctx)
+}
+
+type opener struct {
+	link
+	inner provider.Opener
+}
+
+func (p opener) Opened(ctx context.Context) (err error) {
+	defer p.guard.Recover(panics.Provider, "Opened", &err)
+	return p.inner.Opened(ctx)
+}
+
+type watcher struct {
+	link
+	inner provider.Watcher
+}
+
+// Watch ends at a panic, because it may be called only once. The fleet still polls.
+func (p watcher) Watch(ctx context.Context, changed func(provider.Instance)) {
+	defer p.guard.Recover(panics.Provider, "Watch", nil)
+	p.inner.Watch(ctx, changed)
+}
+
+type checker struct {
+	link
+	inner provider.Checker
+}
+
+// Check only counts a panic. Package monitor recovers it, because it knows the targets that have failed.
+func (p checker) Check(ctx context.Context) []provider.TargetStatus {
+	returned := false
+	defer func() {
+		if !returned {
+			p.guard.Count(panics.Provider)
+		}
+	}()
+	targets := p.inner.Check(ctx)
+	returned = true
+	return targets
+}
+
+type shortIDs = provider.Shortener //nolint:staticcheck // providers of other modules may implement it
+
+type shortener struct {
+	link
+	inner shortIDs
+}
+
+// ShortID returns the whole ID after a panic, which the provider accepts too.
+func (p shortener) ShortID(id string) (short string) {
+	defer p.guard.Recover(panics.Provider, "ShortID", nil)
+	short = id
+	return p.inner.ShortID(id)
+}
+
+type accounter struct {
+	link
+	inner provider.Accounter
+}
+
+func (p accounter) Account(ctx context.Context) (string, error) {
+	return call(p.guard, "Account", func() (string, error) { return p.inner.Account(ctx) })
+}
+
+type delayer struct {
+	link
+	inner provider.Delayer
+}
+
+// Delays returns the defaults after a panic. With zero delays, a stale "not found" would leak an instance.
+func (p delayer) Delays() (d provider.Delays) {
+	defer p.guard.Recover(panics.Provider, "Delays", nil)
+	d = provider.DefaultDelays()
+	return p.inner.Delays()
+}
