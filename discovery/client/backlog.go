@@ -51,7 +51,7 @@ func unavailable(err error) bool {
 }
 
 // Flush waits until the client sends no release or report in the background, or until ctx ends. A program calls it before
-// it exits, unless it closes a transport of package leasehttp that uses the client.
+// it exits, unless it closes the client, or a transport of package leasehttp that uses it.
 func (c *Client) Flush(ctx context.Context) error {
 	return cmp.Or(c.history.Flush(ctx), c.abandoned.wait(ctx), c.backlog.wait(ctx))
 }
@@ -68,6 +68,7 @@ type backlog struct {
 	queue      []notice
 	deadlines  map[notice]time.Time // of the notices in queue
 	drained    chan struct{}        // nil while nothing is retried
+	closed     bool
 }
 
 // observe records that a lease was granted or renewed now.
@@ -86,7 +87,7 @@ func (b *backlog) add(n notice) bool {
 	n.report.Quota = wire.Quota{}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if len(b.queue) >= maxBacklog || !time.Now().Before(b.lastExpiry) {
+	if b.closed || len(b.queue) >= maxBacklog || !time.Now().Before(b.lastExpiry) {
 		return false
 	}
 	if b.drained == nil {
@@ -124,7 +125,7 @@ func (b *backlog) first() (notice, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for ; len(b.queue) > 0; b.dropFirst() {
-		if n := b.queue[0]; time.Now().Before(b.deadlines[n]) {
+		if n := b.queue[0]; !b.closed && time.Now().Before(b.deadlines[n]) {
 			return n, true
 		}
 	}
@@ -137,6 +138,13 @@ func (b *backlog) first() (notice, bool) {
 func (b *backlog) dropFirst() {
 	delete(b.deadlines, b.queue[0])
 	b.queue = b.queue[1:]
+}
+
+// close makes the backlog refuse notices, and drop those that it has.
+func (b *backlog) close() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.closed = true
 }
 
 func (b *backlog) wait(ctx context.Context) error {

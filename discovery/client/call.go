@@ -11,6 +11,8 @@ import (
 	"net/url"
 	"time"
 
+	"go.opentelemetry.io/otel/propagation"
+
 	"github.com/proxyfleet/fleet/discovery/internal/wire"
 	"github.com/proxyfleet/fleet/internal/pause"
 )
@@ -55,18 +57,28 @@ func (c *Client) do(ctx context.Context, k call) error {
 		} else {
 			lost, wait = lost+1, 3*wait
 		}
-		if !again || lost == attempts || !sleep(ctx, delay) {
-			return err
+		if !again || lost == attempts || !c.sleep(ctx, delay) {
+			return c.orClosed(err)
 		}
 	}
 }
 
 // sleep waits for d and reports whether it did. It returns at once if the deadline of ctx is sooner.
-func sleep(ctx context.Context, d time.Duration) bool {
+func (c *Client) sleep(ctx context.Context, d time.Duration) bool {
 	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) <= d {
 		return false
 	}
+	ctx, detach := c.life.bound(ctx)
+	defer detach()
 	return pause.For(ctx, d)
+}
+
+// orClosed returns the error of a call, unless the client has been closed meanwhile.
+func (c *Client) orClosed(err error) error {
+	if c.life.isOver() {
+		return errClosed
+	}
+	return err
 }
 
 // read decodes an answer.
@@ -86,6 +98,8 @@ func (k call) read(answer []byte) error {
 
 // once sends a call and returns the body of its answer.
 func (c *Client) once(ctx context.Context, k call) ([]byte, error) {
+	ctx, detach := c.life.bound(ctx)
+	defer detach()
 	resp, err := c.send(ctx, k)
 	if err != nil {
 		return nil, err
@@ -103,6 +117,9 @@ func (c *Client) once(ctx context.Context, k call) ([]byte, error) {
 
 // send sends a call. The caller closes the body of the response.
 func (c *Client) send(ctx context.Context, k call) (*http.Response, error) {
+	if c.life.isOver() {
+		return nil, errClosed
+	}
 	req, err := c.request(ctx, k)
 	if err != nil {
 		return nil, err
@@ -141,6 +158,7 @@ func (c *Client) request(ctx context.Context, k call) (*http.Request, error) {
 		req.Header.Set("Prefer", wire.PreferLeader)
 	}
 	req.Header.Set("User-Agent", c.cfg.UserAgent)
+	propagation.TraceContext{}.Inject(ctx, propagation.HeaderCarrier(req.Header))
 	c.authorize(req)
 	return req, nil
 }

@@ -91,7 +91,7 @@ func (c Config) validate() error {
 // If the server is unavailable, Release and Report return the error, and the client retries them in the background until
 // the leases that it has acquired or renewed would have ended. It keeps up to 100,000 such calls; see [Client.Flush].
 //
-// An answer above 16 MiB is an error, except for a backup.
+// A call carries the trace of its context in the header traceparent. An answer above 16 MiB is an error, except for a backup.
 type Client struct {
 	cfg     Config
 	backlog *backlog
@@ -99,6 +99,7 @@ type Client struct {
 	history *protocol.Queue
 
 	abandoned *tasks
+	life      *life
 }
 
 var _ lease.Store = (*Client)(nil)
@@ -108,7 +109,7 @@ func New(c Config) (*Client, error) {
 	if err := c.validate(); err != nil {
 		return nil, err
 	}
-	client := &Client{cfg: c.withDefaults(), dialect: new(dialect), abandoned: new(tasks)}
+	client := &Client{cfg: c.withDefaults(), dialect: new(dialect), abandoned: new(tasks), life: newLife(c)}
 	client.backlog = &backlog{send: client.once, dialect: client.dialect}
 	client.history = protocol.NewQueue(client.sendHistory, client.redeliver)
 	return client, nil

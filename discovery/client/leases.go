@@ -3,7 +3,9 @@ package client
 import (
 	"context"
 	"crypto/rand"
+	"crypto/sha256"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
 	"time"
@@ -19,6 +21,8 @@ const (
 	longestWait = time.Minute
 	// shortestPause is the minimum time between two attempts if the server does not wait.
 	shortestPause = time.Second
+	// longestSession is the server's limit on the name of a session, in bytes.
+	longestSession = 256
 )
 
 // Acquire asks for leases. A request without an ID gets a random one, so that it can be repeated when its answer is lost. TTL and
@@ -62,8 +66,8 @@ func (c *Client) awaitGrant(ctx context.Context, r lease.Request) (lease.Grant, 
 			return lease.Grant{}, err
 		}
 		left := time.Until(end) - pause
-		if left <= 0 || !sleep(ctx, pause) {
-			return lease.Grant{}, err
+		if left <= 0 || !c.sleep(ctx, pause) {
+			return lease.Grant{}, c.orClosed(err)
 		}
 		r.Wait = left
 	}
@@ -102,7 +106,7 @@ func (c *Client) acquire(ctx context.Context, r lease.Request, piggyback *protoc
 			Target:      r.Target,
 			TTLSeconds:  wire.Seconds(r.TTL),
 			RequestID:   r.ID,
-			Session:     r.Session,
+			Session:     sentSession(r.Session),
 			Count:       r.Count,
 			WaitSeconds: wire.Seconds(wait),
 			Exclude:     r.Exclude,
@@ -135,6 +139,14 @@ func (c *Client) acquire(ctx context.Context, r lease.Request, piggyback *protoc
 		grant.Leases = append(grant.Leases, l)
 	}
 	return grant, nil
+}
+
+// sentSession returns a digest for a name that the server would refuse, because a store in the process takes any name.
+func sentSession(name string) string {
+	if len(string([]rune(name))) <= longestSession { // JSON makes three bytes of each invalid one
+		return name
+	}
+	return fmt.Sprintf("%x", sha256.Sum256([]byte(name)))
 }
 
 // Renew makes a lease last for ttl from now, rounded up to whole seconds.
