@@ -55,8 +55,10 @@ type Config struct {
 	// http URLs, and the way to the proxy, keep the settings of Base. It is called concurrently. Defaults to a clone of Base.
 	//
 	// The transport must connect only by dial, which returns a tunnel through the proxy, counts bytes and enforces byte limits. It
-	// must have no proxy or cache of its own, and must not follow redirects. If one answers without having dialed, that request
-	// and all that need a further transport fail. An error from TLSTransport fails only its request.
+	// must have no proxy or cache of its own, and must not follow redirects. Until one has called dial, they get one request at a
+	// time. If that request ends without a call of dial, or a later one is answered without, it fails, and so do all that need a
+	// further transport. A request that is malformed, or canceled within a second, does not count. An error from TLSTransport fails
+	// only its request.
 	//
 	// Each transport has one connection to one host, and gets one request at a time for as long as Reuse allows. Then its connection
 	// is closed, and its methods CloseIdleConnections and Close are called if it has them. They must not block.
@@ -132,8 +134,8 @@ func (c Config) validate() error {
 func (c Config) routing() route.Config {
 	r := route.Config{
 		Store: c.Store, TTL: c.TTL, Retries: c.Retries, DialTimeout: c.Timeout, Timeout: c.Timeout, Buffer: c.Buffer,
-		TLSTransport: c.TLSTransport,
-		Base:         c.Base, ProxyTLS: c.Base.Clone().TLSClientConfig, Reuse: route.Reuse(c.Reuse), Export: exportError, Logger: c.Logger,
+		TLSTransport: c.TLSTransport, Library: true,
+		Base: c.Base, ProxyTLS: c.Base.Clone().TLSClientConfig, Reuse: route.Reuse(c.Reuse), Export: exportError, Logger: c.Logger,
 	}
 	if c.Classify != nil {
 		r.Classify = func(resp *http.Response, body []byte, err error) route.Verdict {

@@ -8,6 +8,7 @@ import (
 
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/proxyfleet/fleet/internal/panics"
 	"github.com/proxyfleet/fleet/internal/request/route"
 	"github.com/proxyfleet/fleet/internal/request/spans"
 	"github.com/proxyfleet/fleet/internal/text/shortage"
@@ -39,6 +40,12 @@ func newMonitor(c Config) monitor {
 type routeRecorder struct{ traffic.Recorder }
 
 func (routeRecorder) SessionsChanged(int) {}
+
+func (r routeRecorder) Panicked(part string) {
+	if counter, ok := r.Recorder.(panics.Recorder); ok {
+		counter.Panicked(part)
+	}
+}
 
 // connect makes a router report its bytes and steps.
 func (m monitor) connect(c route.Config) route.Config {

@@ -24,7 +24,7 @@ func VerdictOf(resp *http.Response) Verdict {
 
 // ReportBlocked reports that a response is a block page, such as a CAPTCHA that the crawler has found while parsing. It counts like a
 // page with a block-page matcher: comparisons decide whether the proxy, the pace or the URL is the cause. The caller sends the request
-// again if it wants the page.
+// again if it wants the page. The next request of a sticky session then tries another proxy, unless this one had a cookie or key.
 //
 // Call it within seconds after reading the body; what has not arrived by then is lost. The first report for a target, and one that
 // takes over twice as long as earlier ones, come too late for the comparisons. Such a report only starts a cooldown of a second, at most

@@ -46,6 +46,10 @@ const closeTimeout = 5 * time.Second
 // All transports and gateways of one [lease.Memory] or one server compare their refusals together. With any other store, or a server
 // up to 0.5.0, each has only its own, so share one. [lease.PaceFixed] and [Config.Classify] take refusals at their word.
 //
+// A panic of the caller's code on the goroutine of the request goes on to the caller, and leaves no lease behind. One on another
+// goroutine, as of DialContext, fails the request with an error that has the method Stack() string. A panic of the store in another
+// method than Acquire counts as an error of that call.
+//
 // The errors are of type [*Error] and say who failed.
 type Transport struct {
 	cfg      Config
@@ -67,7 +71,7 @@ func New(c Config) (*Transport, error) {
 }
 
 // RoundTrip implements [http.RoundTripper].
-func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
+func (t *Transport) RoundTrip(r *http.Request) (resp *http.Response, err error) {
 	if r.URL == nil || r.URL.Host == "" || r.URL.Scheme != "http" && r.URL.Scheme != "https" {
 		if r.Body != nil {
 			_ = r.Body.Close()
@@ -79,10 +83,14 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	r, record := t.monitor.begin(way, r, request.Session)
 	returned := t.underWay.add(way, record)
 	defer returned()
-	resp, err := way.RoundTrip(r)
+	defer func() {
+		if resp == nil { // after an error or a panic
+			way.Close()
+		}
+	}()
+	resp, err = way.RoundTrip(r)
 	if err != nil {
 		way.NoteFailure(refusalOf(r.Context(), err), "")
-		way.Close()
 	}
 	return resp, err
 }

@@ -209,6 +209,8 @@ func (r *Rules) Explain(f *upstream.Failure) *Error {
 		e = &Error{By: Fleet, Doing: "using the proxy", kind: Unusable}
 	case upstream.RequestBody:
 		e = &Error{By: Client, Doing: "reading the body of the request"}
+	case upstream.Panic:
+		e = &Error{By: Client, Doing: "calling its transport"}
 	case upstream.Dial:
 		e = r.dialError(f.Err)
 	case upstream.Network:

@@ -21,6 +21,7 @@ import (
 	"github.com/proxyfleet/fleet/internal/request/blame"
 	"github.com/proxyfleet/fleet/internal/request/history/protocol"
 	"github.com/proxyfleet/fleet/internal/request/history/shared"
+	"github.com/proxyfleet/fleet/internal/request/keeper"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -35,6 +36,9 @@ type Reporter func(context.Context, lease.Lease, lease.Report)
 
 // Client is the access of one gateway or transport to the history of its store. It is safe for concurrent use.
 type Client struct {
+	// Backlog is that of the client's keeper, or nil. It must be set before the first visit.
+	Backlog *keeper.Backlog
+
 	store   lease.Store
 	sharing Store // or nil
 	own     shared.Slot
@@ -92,13 +96,13 @@ func (c *Client) Visit(k Keys) Visit {
 func (c *Client) newLocal(k Keys) *local {
 	h, slot := c.inProcess()
 	visit := h.Visit(k.Place, k.Caller)
-	return &local{keys: k, store: c.store, slot: slot, isStores: slot != &c.own, report: c.report, page: visit, visit: visit}
+	return &local{keys: k, store: c.store, slot: slot, isStores: slot != &c.own, report: c.report, backlog: c.Backlog, page: visit, visit: visit}
 }
 
 // Tunnel returns the history of a tunnel to a destination. Tunnels show no refusals, so it stays in this process.
 func (c *Client) Tunnel(target, hostPort string) Visit {
 	h, slot := c.inProcess()
-	return &local{keys: Keys{Classified: true}, store: c.store, slot: slot, page: h.Page(target, hostPort)}
+	return &local{keys: Keys{Classified: true}, store: c.store, slot: slot, backlog: c.Backlog, page: h.Page(target, hostPort)}
 }
 
 // Flush waits until the server has been sent all events so far, or until ctx ends.

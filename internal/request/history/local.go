@@ -26,6 +26,7 @@ type local struct {
 	slot     *shared.Slot
 	isStores bool // the history is that of the store, which therefore knows the parts of targets
 	report   Reporter
+	backlog  *keeper.Backlog // or nil
 
 	mu       sync.Mutex
 	page     page
@@ -226,8 +227,20 @@ func (v *local) Complete(r lease.Report) lease.Report {
 	return r
 }
 
-// Nothing is queued in this process.
+func (v *local) Background(ctx context.Context) context.Context {
+	if v.backlog == nil {
+		return ctx
+	}
+	return keeper.Deferrable(ctx)
+}
 
-func (v *local) Background(ctx context.Context) context.Context { return ctx }
-func (v *local) Settle()                                        {}
-func (v *local) Close()                                         {}
+func (v *local) Settle() {
+	if v.backlog == nil {
+		return
+	}
+	ctx, cancel := keeper.WithDeadline(context.Background(), time.Now().Add(keeper.CallTimeout))
+	defer cancel()
+	_ = v.backlog.Flush(ctx) // the calls go on
+}
+
+func (v *local) Close() {}

@@ -25,6 +25,8 @@ type Keeper struct {
 	// Failed receives the errors of the calls "renew", "report" and "release"; of a series of failed renewals only the first,
 	// and the one that shows the lease as [Lost]. It is called concurrently, and must not release the lease.
 	Failed func(l lease.Lease, call string, err error)
+	// Backlog takes the successes and releases that are [Deferrable]. It may be nil.
+	Backlog *Backlog
 }
 
 // Lost reports whether an error of the store means that the lease cannot be renewed any more.
@@ -105,7 +107,9 @@ func (l *Lease) ReleaseAs(mark Mark) {
 	l.mu.Unlock()
 	if last {
 		l.renewal.Wait()
-		_ = l.call("release", func(ctx context.Context) error { return l.keeper.Store.Release(mark(ctx), l.ID) })
+		l.keeper.Backlog.do(l.ID, l.keeper.Backlog.allows(mark), func() {
+			_ = l.call("release", func(ctx context.Context) error { return l.keeper.Store.Release(mark(ctx), l.ID) })
+		})
 	}
 }
 
@@ -125,11 +129,22 @@ func (l *Lease) SetIdle(idle bool) {
 // Report reports an outcome, also after the release.
 func (l *Lease) Report(r lease.Report) error { return l.ReportAs(unmarked, r) }
 
-// ReportAs is like Report, but marks the call.
+// ReportAs is like Report, but marks the call. Only Keeper.Failed gets the error of a call that may be deferred.
 func (l *Lease) ReportAs(mark Mark, r lease.Report) error {
 	if r.Quota.Limit > 0 { // the store counts further requests from now on
 		l.notePacing(r.Target, true)
 	}
+	backlog := l.keeper.Backlog
+	if r.Outcome == lease.OK && backlog.allows(mark) { // after any other outcome, the next grant must heed the report
+		backlog.do(l.ID, true, func() { _ = l.report(mark, r) })
+		return nil
+	}
+	var err error
+	backlog.do(l.ID, false, func() { err = l.report(mark, r) })
+	return err
+}
+
+func (l *Lease) report(mark Mark, r lease.Report) error {
 	return l.call("report", func(ctx context.Context) error {
 		err := l.keeper.Store.Report(mark(ctx), l.ID, r)
 		if r.Outcome == lease.Unreachable && errors.Is(err, lease.ErrInvalidResult) { // a short ban is the nearest that older stores know

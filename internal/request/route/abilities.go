@@ -52,6 +52,15 @@ func (a abilities) warnIfMissing(s lease.Store, log *slog.Logger) {
 		"store", fmt.Sprintf("%T", s), "missing", strings.Join(missing, ", "))
 }
 
+// isInProcess reports whether a store is a [lease.Memory], or that of a service. A wrapper around one may do anything.
+func isInProcess(s lease.Store) bool {
+	switch s.(type) {
+	case *lease.Memory, limitingStore:
+		return true
+	}
+	return false
+}
+
 // limitingStore is a store in this process with byte limits. A store in another one names the closed proxies in its receipts.
 type limitingStore interface {
 	// Allowance returns nil for a proxy without a limit. The country is that of a [traffic.Key].

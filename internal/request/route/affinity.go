@@ -32,7 +32,7 @@ func (f *affinity) session() string { return f.reporter.request.sessionKey }
 func (f *affinity) isTied(a *attempt) bool { return f.exits.isTied(a, f.session()) }
 func (f *affinity) doubts(a *attempt) bool { return f.exits.doubts(a, f.session()) }
 
-// excludeDoubtedExit applies what doubtExit has left for the next request, once.
+// excludeDoubtedExit applies what doubtExit or leaveBlocked has left for the next request, once.
 func (f *affinity) excludeDoubtedExit() {
 	if f.session() == "" {
 		return
@@ -40,6 +40,15 @@ func (f *affinity) excludeDoubtedExit() {
 	id := f.exits.doubted.Take(sessionHost{f.session(), f.host})
 	if id != "" {
 		f.excluded.add(id)
+	}
+}
+
+// leaveBlocked makes the next request of the session to the host begin with another proxy, after the crawler has reported a block
+// page. That request stands for the retry that a matcher would have caused, and so a login stays, as in facts.retryInSession. Any
+// goroutine may call it.
+func (f *affinity) leaveBlocked(a *attempt) {
+	if f.session() != "" && !a.rotating && !f.reporter.request.credentials {
+		f.exits.doubted.Put(sessionHost{f.session(), f.host}, a.proxy, exitMemory)
 	}
 }
 

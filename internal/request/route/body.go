@@ -41,14 +41,14 @@ func (b *streamedBody) setIdle(idle bool) {
 	}
 }
 
-func (b *streamedBody) Read(p []byte) (int, error) {
+func (b *streamedBody) Read(p []byte) (n int, err error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.err != nil {
 		return 0, b.err
 	}
 	b.setIdle(false)
-	n, err := b.r.Read(p)
+	cleanAfterPanic(func() { n, err = b.r.Read(p) }, b.x.abort)
 	b.setIdle(true)
 	b.unread.Add(-int64(n))
 	if errors.Is(err, io.EOF) {
@@ -64,9 +64,8 @@ func (b *streamedBody) Read(p []byte) (int, error) {
 }
 
 func (b *streamedBody) Close() error {
-	err := b.c.Close()
-	b.endEarly(closedEarly)
-	return err
+	defer b.endEarly(closedEarly)
+	return b.c.Close()
 }
 
 // endEarly ends a body before EOF. In HTTP/2 that may follow the last byte, when a client has already left with the whole page.

@@ -64,6 +64,7 @@ func (c *canary) send(ctx context.Context, refused *attempt, kind blame.Canary) 
 	counts := record{request: &request, attempts: &attempts{all: []*attempt{a}}, began: time.Now()}
 
 	x := c.sender.open(ctx, &request, a)
+	defer x.abort() // after a panic
 	x.send(nil, false)
 	a.setResult(x.receive(1))
 	x.discard(maxCanary)

@@ -48,12 +48,13 @@ func (r *reviews) noteReport(target string, took time.Duration) {
 // conclusion is what is left of a route once the client has its reply. It counts the request and reports a success only at the end of
 // the body, because that may break off. It also takes later news: that the page was a block page, or that the redirect has led to one.
 type conclusion struct {
-	reply   *reply
-	judge   *judge
-	record  *record
-	reviews *reviews
-	gateway bool
-	abort   func() // ends the body
+	reply    *reply
+	judge    *judge
+	affinity *affinity
+	record   *record
+	reviews  *reviews
+	gateway  bool
+	abort    func() // ends the body
 
 	grace     time.Duration // as in reviews; 0 if the result is final
 	deferred  history.End   // that the history gets after the grace period
@@ -119,6 +120,7 @@ func (c *conclusion) reportBlocked() {
 	if again || c.reply.attempt.result.IsRefusal() {
 		return
 	}
+	c.affinity.leaveBlocked(c.reply.attempt)
 	inTime := c.undecided.Swap(false)
 	c.abort() // or the end of a long body would report a success afterwards
 	c.reviews.noteReport(c.reply.origin.Target, time.Since(c.ended))

@@ -45,6 +45,11 @@
 // can only exclude one, and report. If it excludes the proxy of the session while that is usable, the store grants a detour, and moves
 // the session only when that lease reports a success.
 //
+// # Panics
+//
+// The store and the transport may be a user's. Where a goroutine of this module calls them, a guard turns a panic into an error. On
+// the goroutine of a user, a panic of Acquire, the classifier or the transport goes on, and roundTrip.abandon releases what is held.
+//
 // # Locks
 //
 // A goroutine takes locks from left to right:

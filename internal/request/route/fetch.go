@@ -62,7 +62,8 @@ func (f fetch) conclude(p *reply, grace time.Duration, abort func()) {
 		end.Lease = p.attempt.lease.ID
 	}
 	p.conclusion = &conclusion{
-		reply: p, judge: &f.judge, record: &f.record, reviews: &f.router.reviews, gateway: f.router.cfg.Gateway, abort: abort, grace: grace,
+		reply: p, judge: &f.judge, affinity: &f.affinity, record: &f.record, reviews: &f.router.reviews,
+		gateway: f.router.cfg.Gateway, abort: abort, grace: grace,
 	}
 	p.conclusion.begin(end)
 	if p.attempt.result.Outcome == lease.Banned {

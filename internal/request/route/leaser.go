@@ -47,7 +47,12 @@ func (o ownLeaser) next() history.Next {
 }
 
 func (o ownLeaser) get(ctx context.Context) (*keeper.Lease, error) {
-	return o.acquire(ctx, o.usualPreference())
+	l, err := o.acquire(ctx, o.usualPreference())
+	if _, refused := errors.AsType[*lease.NoMatch](err); refused && o.attempts.count() == 0 && len(o.excluded.excluded) > 0 {
+		o.excluded.excluded = nil // a doubted proxy is better than none
+		return o.acquire(ctx, o.usualPreference())
+	}
+	return l, err
 }
 
 func (o ownLeaser) confirm(*keeper.Lease) bool        { return o.detour }

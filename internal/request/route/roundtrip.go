@@ -21,7 +21,8 @@ type roundTrip struct {
 }
 
 func (t *roundTrip) run(ctx context.Context) (*http.Response, error) {
-	err := t.sendAll(ctx)
+	var err error
+	cleanAfterPanic(func() { err = t.sendAll(ctx) }, func() { t.abandon(ctx) })
 	x := t.latest
 	if x == nil {
 		t.endUnsent(ctx)
@@ -36,6 +37,21 @@ func (t *roundTrip) run(ctx context.Context) (*http.Response, error) {
 		defer t.visit.Settle()
 	}
 	return x.deliver()
+}
+
+// abandon gives up all that the route holds, at any point of an attempt.
+func (t *roundTrip) abandon(ctx context.Context) {
+	t.hedge.cancel(nil)
+	if t.latest != nil {
+		t.latest.abort()
+	}
+	for _, a := range t.attempts.all {
+		a.release()
+	}
+	if t.unsent != nil {
+		_ = t.unsent.Close()
+	}
+	t.endUnsent(ctx)
 }
 
 // sendAll makes the attempts. When the route makes no further one, a late attempt may still get its answer. The client thus gets no

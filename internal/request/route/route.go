@@ -47,9 +47,13 @@ func (r *Route) run(ctx context.Context, send try) error {
 			return err
 		}
 		traced, end := r.router.cfg.Span(ctx, "attempt", a.proxy)
-		a, result := send(traced, a)
-		end(result.Kind != classify.None && !result.Kind.Succeeded())
-		again := r.finish(ctx, a, result)
+		answered, result := send(traced, a)
+		status := result.Status
+		if answered != a {
+			status = 0
+		}
+		end(result.Kind != classify.None && !result.Kind.Succeeded(), status)
+		again := r.finish(ctx, answered, result)
 		if !again {
 			return nil
 		}
@@ -143,7 +147,7 @@ func (r *Route) nextAttempt(ctx context.Context) (*attempt, error) {
 // awaitLease ends early if a hedged attempt gets its answer meanwhile, or if the router is closed.
 func (r *Route) awaitLease(ctx context.Context) (l *keeper.Lease, err error) {
 	ctx, end := r.router.cfg.Span(ctx, "lease", "")
-	defer func() { end(err != nil) }()
+	defer func() { end(err != nil, 0) }()
 	ctx, stop := r.hedge.until(ctx)
 	defer stop()
 	ctx, detach := r.router.untilClose(ctx)

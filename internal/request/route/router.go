@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/panics"
 	"github.com/proxyfleet/fleet/internal/request/blockpage"
 	"github.com/proxyfleet/fleet/internal/request/history"
 	"github.com/proxyfleet/fleet/internal/request/keeper"
@@ -31,6 +32,8 @@ type Config struct {
 	// Gateway means that the requests are those of other programs. Leases then end with this process. The routes of a session share
 	// one lease, and a selector that matches no proxy is refused immediately. [Router.Run] must run.
 	Gateway bool
+	// Library means that the routes run on the goroutines of a user, who gets the panics of Store.Acquire.
+	Library bool
 	// TTL is that of the leases. Defaults to 20 seconds.
 	TTL time.Duration
 	// Retries is how many attempts may follow the first.
@@ -55,9 +58,11 @@ type Config struct {
 	Export func(*Error) error
 	// Recorder may be nil.
 	Recorder Recorder
-	// Span begins the span of a step: lease, attempt or dial. It may be nil.
-	Span   func(ctx context.Context, name, proxy string) (_ context.Context, end func(failed bool))
+	// Span begins the span of a step: lease, attempt or dial. The status is that of a response, or 0. It may be nil.
+	Span   func(ctx context.Context, name, proxy string) (_ context.Context, end func(failed bool, status int))
 	Logger *slog.Logger
+
+	guard *panics.Guard
 }
 
 func (c Config) withDefaults() Config {
@@ -65,18 +70,21 @@ func (c Config) withDefaults() Config {
 		c.Export = func(e *Error) error { return e }
 	}
 	if c.Span == nil {
-		c.Span = func(ctx context.Context, _, _ string) (context.Context, func(bool)) { return ctx, func(bool) {} }
+		c.Span = func(ctx context.Context, _, _ string) (context.Context, func(bool, int)) {
+			return ctx, func(bool, int) {}
+		}
 	}
+	c.guard = panics.NewGuard(c.Logger, c.Recorder)
 	return c
 }
 
 func (c Config) upstream(w *workers.Pool) upstream.Config {
 	return upstream.Config{
 		Base: c.Base, TLSTransport: c.TLSTransport, ProxyTLS: c.ProxyTLS, Reuse: c.Reuse, MaxIdle: c.MaxIdle,
-		DialTimeout: c.DialTimeout, Timeout: c.Timeout, HeaderTimeout: c.HeaderTimeout, Gateway: c.Gateway, Workers: w,
+		DialTimeout: c.DialTimeout, Timeout: c.Timeout, HeaderTimeout: c.HeaderTimeout, Gateway: c.Gateway, Workers: w, Guard: c.guard,
 		TraceDial: func(ctx context.Context, proxy string) func(bool) {
 			_, end := c.Span(ctx, "dial", proxy)
-			return end
+			return func(failed bool) { end(failed, 0) }
 		},
 	}
 }
@@ -117,7 +125,8 @@ type Router struct {
 func New(c Config) *Router {
 	rt := &Router{cfg: c.withDefaults()}
 	rt.life, rt.stop = context.WithCancel(context.Background())
-	store := abilitiesOf(c.Store)
+	guarded := guardStore(c, rt.cfg.guard)
+	store := abilitiesOf(guarded)
 	store.warnIfMissing(c.Store, c.Logger)
 	metering := meter.Config{Sink: store.sink, Closed: rt.leaveClosed, Logger: c.Logger}
 	if c.Recorder != nil {
@@ -132,8 +141,12 @@ func New(c Config) *Router {
 	rt.idle = room.NewWatch(idler)
 	rt.pool = upstream.NewPool(rt.cfg.upstream(rt.workers))
 
-	rt.leases = leaseSource{keeper: keeper.Keeper{Store: c.Store, Failed: rt.callFailed}, room: room.New(), gateway: c.Gateway, ownTTL: c.TTL != 0}
-	rt.history = history.NewClient(c.Store, rt.leases.keeper.Report, c.Logger)
+	rt.leases = leaseSource{keeper: keeper.Keeper{Store: guarded, Failed: rt.callFailed}, room: room.New(), gateway: c.Gateway, ownTTL: c.TTL != 0}
+	rt.history = history.NewClient(guarded, rt.leases.keeper.Report, c.Logger)
+	if (c.Gateway || c.Library) && !isInProcess(c.Store) { // the client of a delegate takes the answer to mean that all is done
+		rt.leases.keeper.Backlog = new(keeper.Backlog)
+		rt.history.Backlog = rt.leases.keeper.Backlog
+	}
 	rt.faults = faults{pool: rt.pool, meter: rt.meter}
 	rt.exits.log = c.Logger
 	rt.tunnels.relays.Workers = rt.workers
@@ -184,7 +197,7 @@ func (rt *Router) Run(ctx context.Context) {
 
 // Flush delivers the reports, releases and counts that wait in the background.
 func (rt *Router) Flush(ctx context.Context) error {
-	return cmp.Or(rt.history.Flush(ctx), rt.meter.Flush(ctx))
+	return cmp.Or(rt.leases.keeper.Backlog.Flush(ctx), rt.history.Flush(ctx), rt.meter.Flush(ctx))
 }
 
 // CloseIdleConnections closes the connections that are kept for reuse.

@@ -150,7 +150,7 @@ func isEndless(resp *http.Response) bool {
 
 // peek reads the start of the body for a block-page matcher, but does not hold a slow page back for long.
 func (x *transfer) peek() error {
-	head, remainder, err := blockpage.Peek(x.resp.Body)
+	head, remainder, err := blockpage.Peek(guardedBody{x.resp.Body, x.sender.cfg.guard})
 	if err != nil {
 		return err
 	}

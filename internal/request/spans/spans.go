@@ -45,13 +45,16 @@ func End(span trace.Span, r traffic.Request) {
 	span.End()
 }
 
-// Step begins the span of a step on the request path.
-func (t *Tracer) Step(ctx context.Context, name, proxy string) (_ context.Context, end func(failed bool)) {
+// Step begins the span of a step on the request path. The status is that of a response, or 0.
+func (t *Tracer) Step(ctx context.Context, name, proxy string) (_ context.Context, end func(failed bool, status int)) {
 	ctx, span := t.tracer.Start(ctx, t.prefix+name)
 	if proxy != "" {
 		span.SetAttributes(attribute.String("proxy", proxy))
 	}
-	return ctx, func(failed bool) {
+	return ctx, func(failed bool, status int) {
+		if status != 0 {
+			span.SetAttributes(attribute.Int("http.response.status_code", status))
+		}
 		if failed {
 			span.SetStatus(codes.Error, "")
 		}

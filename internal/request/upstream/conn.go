@@ -113,7 +113,12 @@ func (c *conn) sendByCustom(x *Exchange, req *http.Request) (*http.Response, err
 	if t != nil {
 		return t.roundTrip(x, req)
 	}
-	t, err := x.pool.transports.newCustom(c, x.via.Lease.Proxy)
+	leave, err := x.pool.transports.probation.enter(x.ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer leave()
+	t, err = x.pool.transports.newCustom(c, x.via.Lease.Proxy)
 	if err != nil {
 		return nil, err
 	}

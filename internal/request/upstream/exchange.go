@@ -14,6 +14,7 @@ import (
 
 	"github.com/proxyfleet/fleet/internal/network/dial"
 	"github.com/proxyfleet/fleet/internal/network/forward"
+	"github.com/proxyfleet/fleet/internal/panics"
 	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/lease"
 )
@@ -29,6 +30,7 @@ type Exchange struct {
 	conn    *conn
 	slot    *slot
 	body    *requestBody // or nil
+	guarded bool         // it is sent in the background, where no caller could recover
 
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
@@ -98,6 +100,7 @@ func (x *Exchange) Send(body io.ReadCloser, background bool) {
 		// net/http waits for a read of the body that is under way, and only closing the body ends that read.
 		context.AfterFunc(x.ctx, func() { _ = x.body.Close() })
 	}
+	x.guarded = background
 	if background {
 		x.pool.cfg.Workers.Go(func() { x.send(req) })
 	} else {
@@ -125,7 +128,10 @@ func (x *Exchange) send(req *http.Request) {
 }
 
 // roundTrip sends a request over the connection. A gateway turns to HTTP/1.1 if HTTP/2 fails, as its client would in a tunnel.
-func (x *Exchange) roundTrip(req *http.Request) (*http.Response, error) {
+func (x *Exchange) roundTrip(req *http.Request) (_ *http.Response, err error) {
+	if x.guarded {
+		defer x.pool.cfg.Guard.Recover(panics.Transport, "RoundTrip", &err)
+	}
 	resp, err := x.conn.roundTrip(x, req)
 	if err == nil || !x.pool.cfg.Gateway || !breaksHTTP2(err) {
 		return resp, err
@@ -211,14 +217,14 @@ func (x *Exchange) dial(address string) (_ net.Conn, err error) {
 	}
 	ctx, cancel := context.WithTimeout(x.ctx, cfg.DialTimeout)
 	defer cancel()
-	return dial.Dialer{DialContext: cfg.Base.DialContext, Usage: x.Usage()}.Connect(ctx, proxyOf(x.via.Lease.Proxy, cfg.ProxyTLS))
+	return dial.Dialer{DialContext: cfg.dialContext, Usage: x.Usage()}.Connect(ctx, proxyOf(x.via.Lease.Proxy, cfg.ProxyTLS))
 }
 
 func (x *Exchange) dialTunnel(address string) (net.Conn, error) {
 	cfg, endpoint := &x.pool.cfg, x.via.Lease.Proxy
 	ctx, cancel := context.WithTimeout(x.ctx, x.pool.tunnelTimeout(&x.via))
 	defer cancel()
-	d, err := tunnelDialer(ctx, cfg.Base, endpoint, address, func() { x.setStage(Asking) })
+	d, err := tunnelDialer(ctx, cfg, endpoint, address, func() { x.setStage(Asking) })
 	if err != nil {
 		x.setStage(Preparing)
 		return nil, err
@@ -302,6 +308,8 @@ func (x *Exchange) Explain(err error) *Failure {
 		return newFailure(Canceled, stage, lease.ErrStopped)
 	case limit != nil:
 		return newFailure(ByteLimit, stage, limit)
+	case panics.Is(err):
+		return panicFailure(stage, err)
 	case x.body != nil && x.body.broken.Load():
 		return newFailure(RequestBody, stage, err)
 	case dialing:

@@ -6,6 +6,8 @@ import (
 	"net"
 	"slices"
 	"strings"
+
+	"github.com/proxyfleet/fleet/internal/panics"
 )
 
 // Stage is how far an exchange has come. It returns to Connecting if a reused connection turns out to be closed.
@@ -40,6 +42,8 @@ const (
 	ByteLimit
 	// RequestBody means that the caller's body could not be read.
 	RequestBody
+	// Panic means that the caller's transport has panicked.
+	Panic
 )
 
 // Failure says why there is no response or tunnel, or why a body has broken off.
@@ -53,6 +57,12 @@ type Failure struct {
 // newFailure returns a failure whose error cannot quote an answer of the proxy.
 func newFailure(cause Cause, stage Stage, err error) *Failure {
 	return &Failure{Cause: cause, Stage: stage, Err: err, Redacted: err}
+}
+
+// panicFailure describes an error that wraps a recovered panic.
+func panicFailure(stage Stage, err error) *Failure {
+	recovered, _ := errors.AsType[*panics.Error](err)
+	return newFailure(Panic, stage, recovered)
 }
 
 // TimedOut reports whether an error is a timeout.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/network/dial"
+	"github.com/proxyfleet/fleet/internal/panics"
 	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/internal/resources"
 	"github.com/proxyfleet/fleet/internal/workers"
@@ -37,6 +38,8 @@ type Config struct {
 	Gateway bool
 	// Workers send the requests that run in the background. It may be nil.
 	Workers *workers.Pool
+	// Guard recovers the panics of Base and TLSTransport, except those on the goroutine that calls [Exchange.Send]. It may be nil.
+	Guard *panics.Guard
 	// TraceDial is called before each dial, and its result afterwards. It may be nil.
 	TraceDial func(ctx context.Context, proxy string) (end func(failed bool))
 }
@@ -94,7 +97,9 @@ type Pool struct {
 // NewPool returns a pool without connections.
 func NewPool(c Config) *Pool {
 	c.HeaderTimeout = cmp.Or(c.HeaderTimeout, c.Timeout)
-	p := &Pool{cfg: c, transports: transports{base: c.Base, custom: c.TLSTransport}}
+	c.ProxyTLS = c.ProxyTLS.Clone()
+	guardTLS(c.ProxyTLS, c.Guard)
+	p := &Pool{cfg: c, transports: transports{base: c.Base, custom: c.TLSTransport, guard: c.Guard, probation: newProbation()}}
 	p.idle.limit = min(idleLimit(resources.Memory(), resources.OpenFiles()), cmp.Or(c.MaxIdle, maxIdle))
 	p.life, p.stop = context.WithCancel(context.Background())
 	return p
@@ -177,7 +182,7 @@ func (p *Pool) Tunnel(ctx context.Context, via Via, hostPort string, usage *dial
 	end := p.traceDial(ctx, via.Proxy)
 	slot := p.slots.occupy(ctx, via.Proxy, via.Lease.Proxy.MaxConnections, via.SlotWait)
 	p.makeRoom(slot)
-	dialer := dial.Dialer{DialContext: p.cfg.Base.DialContext, Usage: usage}
+	dialer := dial.Dialer{DialContext: p.cfg.dialContext, Usage: usage}
 	conn, ahead, err := dialer.Tunnel(bounded, proxyOf(via.Lease.Proxy, p.cfg.ProxyTLS), hostPort)
 	end(err != nil)
 	if err == nil {
@@ -189,6 +194,8 @@ func (p *Pool) Tunnel(ctx context.Context, via Via, hostPort string, usage *dial
 		return nil, newFailure(Canceled, Connecting, err)
 	case limit != nil:
 		return nil, newFailure(ByteLimit, Connecting, limit)
+	case panics.Is(err):
+		return nil, panicFailure(Connecting, err)
 	}
 	return nil, newFailure(Dial, Connecting, err)
 }

@@ -10,10 +10,10 @@ import (
 	"net"
 	"net/http"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/network/dial"
+	"github.com/proxyfleet/fleet/internal/panics"
 	"github.com/proxyfleet/fleet/internal/recent"
 	"github.com/proxyfleet/fleet/lease"
 )
@@ -29,7 +29,8 @@ type transports struct {
 	base      *http.Transport
 	custom    TLSTransport             // or nil
 	http1Only recent.Map[string, bool] // by the host of a URL
-	bypassed  atomic.Bool              // see errBypassed
+	guard     *panics.Guard
+	probation *probation
 }
 
 // standard returns a transport that shares nothing with any other.
@@ -45,6 +46,7 @@ func (all *transports) standard(x *Exchange) *http.Transport {
 	if t.TLSClientConfig == nil {
 		t.TLSClientConfig = &tls.Config{}
 	}
+	guardTLS(t.TLSClientConfig, all.guard)
 	t.TLSClientConfig.ClientSessionCache = nil // a resumed session would tie two proxies together
 	if x.via.Certified {
 		t.TLSClientConfig.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return nil, ErrCertificateWanted }
@@ -71,10 +73,7 @@ func (all *transports) isCustom(req *http.Request) bool {
 
 // newCustom returns a transport of the caller for a connection.
 func (all *transports) newCustom(c *conn, proxy lease.Endpoint) (*customTransport, error) {
-	if all.bypassed.Load() {
-		return nil, errBypassed
-	}
-	t := &customTransport{conn: c, bypassed: &all.bypassed}
+	t := &customTransport{conn: c, probation: all.probation, guard: all.guard}
 	inner, err := all.custom(proxy, t.dial)
 	if err != nil {
 		return nil, fmt.Errorf("TLSTransport: %w", err)
@@ -87,17 +86,19 @@ func (all *transports) newCustom(c *conn, proxy lease.Endpoint) (*customTranspor
 }
 
 // tunnelDialer returns a dialer with the settings that a transport has for CONNECT. It calls connected when it has reached the proxy.
-func tunnelDialer(ctx context.Context, base *http.Transport, proxy lease.Endpoint, address string, connected func()) (d dial.Dialer, err error) {
-	proxyURL := proxy.RevealURL()
+func tunnelDialer(ctx context.Context, cfg *Config, proxy lease.Endpoint, address string, connected func()) (d dial.Dialer, err error) {
+	defer cfg.Guard.Recover(panics.Transport, "GetProxyConnectHeader", &err)
+	base, proxyURL := cfg.Base, proxy.RevealURL()
 	d.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
-		conn, err := base.DialContext(ctx, network, address)
+		conn, err := cfg.dialContext(ctx, network, address)
 		if err == nil {
 			connected()
 		}
 		return conn, err
 	}
 	if hook := base.OnProxyConnectResponse; hook != nil {
-		d.OnResponse = func(resp *http.Response) error {
+		d.OnResponse = func(resp *http.Response) (err error) {
+			defer cfg.Guard.Recover(panics.Transport, "OnProxyConnectResponse", &err)
 			if resp.StatusCode != http.StatusOK {
 				return nil
 			}

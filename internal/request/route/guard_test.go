@@ -1,0 +1,34 @@
+package route
+
+import (
+	"testing"
+
+	"github.com/proxyfleet/fleet/internal/panics"
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/traffic"
+)
+
+// hollowStore panics in every method, because its fields are nil.
+type hollowStore struct {
+	lease.Store
+	lease.Pacer
+	lease.Idler
+	traffic.ReceiptSink
+}
+
+// The tests of package leasehttp have the calls that a transport makes.
+func TestStoreOfAGatewayIsGuarded(t *testing.T) {
+	store, ctx := guardStore(Config{Store: hollowStore{}, Gateway: true}, nil), t.Context()
+	has := abilitiesOf(store)
+	_, acquired := store.Acquire(ctx, lease.Request{})
+	_, admitted := has.pacer.Admit(ctx, "", "", 0)
+	_, delivered := has.sink.(traffic.ReceiptSink).DeliverTraffic(ctx, traffic.Batch{})
+	for i, err := range []error{acquired, admitted, delivered, has.idler.SetIdle(ctx, nil)} {
+		if !panics.Is(err) {
+			t.Errorf("call %d: got %v, want a recovered panic", i, err)
+		}
+	}
+	if has.signs != nil {
+		t.Error("the guard has added an optional interface")
+	}
+}
