@@ -44,27 +44,43 @@ var (
 )
 `
 
-// The Go snippets of the README and of the page on Go compile. Those that declare a function are parts of whole programs.
+// Each Go snippet of the README is a program that compiles as it stands.
+func TestProgramsOfTheReadmeCompile(t *testing.T) {
+	testenv.Long(t)
+	for _, program := range snippetsOf(t, "README.md") {
+		compile(t, program)
+	}
+}
+
+// The snippets of the page on Go compile. Those that declare a function are parts of whole programs.
 func TestSnippetsCompile(t *testing.T) {
 	testenv.Long(t)
 	var source strings.Builder
 	source.WriteString(snippetContext)
-	for _, page := range []string{"README.md", "docs/guides/go.md"} {
-		text, err := os.ReadFile(filepath.Join(module, page))
-		testenv.Check(t, err)
-		blocks := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(string(text), -1)
-		if len(blocks) == 0 {
-			t.Fatalf("%s has no snippets", page)
-		}
-		for _, block := range blocks {
-			if strings.HasPrefix(block[1], "type ") {
-				source.WriteString(block[1])
-			} else if !strings.HasPrefix(block[1], "func ") {
-				fmt.Fprintf(&source, "\nfunc _() error {\n%s\nreturn nil\n}\n", block[1])
-			}
+	for _, snippet := range snippetsOf(t, "docs/guides/go.md") {
+		if strings.HasPrefix(snippet, "type ") {
+			source.WriteString(snippet)
+		} else if !strings.HasPrefix(snippet, "func ") {
+			fmt.Fprintf(&source, "\nfunc _() error {\n%s\nreturn nil\n}\n", snippet)
 		}
 	}
-	path := filepath.Join(t.TempDir(), "snippets.go")
-	testenv.Check(t, os.WriteFile(path, []byte(source.String()), 0o600))
-	run(t, module, "env", "CGO_ENABLED=0", "go", "build", "-trimpath", path)
+	compile(t, source.String())
+}
+
+func snippetsOf(t *testing.T, page string) (snippets []string) {
+	text, err := os.ReadFile(filepath.Join(module, page))
+	testenv.Check(t, err)
+	for _, block := range regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(string(text), -1) {
+		snippets = append(snippets, block[1])
+	}
+	if len(snippets) == 0 {
+		t.Fatalf("%s has no snippets", page)
+	}
+	return snippets
+}
+
+func compile(t *testing.T, source string) {
+	path := filepath.Join(t.TempDir(), "snippet.go")
+	testenv.Check(t, os.WriteFile(path, []byte(source), 0o600))
+	run(t, module, "env", "CGO_ENABLED=0", "go", "build", "-trimpath", "-o", os.DevNull, path)
 }
