@@ -17,8 +17,6 @@ import (
 	"os"
 	"strings"
 
-	"github.com/bogdanfinn/tls-client/profiles"
-
 	"github.com/proxyfleet/fleet/lease/leasehttp"
 	"github.com/proxyfleet/fleet/proxyclient"
 )
@@ -34,7 +32,7 @@ func main() {
 	config := proxyclient.Config{
 		Proxies:   strings.Fields(string(list)),
 		ProbeURL:  *probeURL,
-		Transport: leasehttp.Config{TLSTransport: browser{profile: profiles.Chrome_133}.newTransport},
+		Transport: leasehttp.Config{TLSTransport: chrome(nil).newTransport},
 	}
 	if err := run(context.Background(), config, flag.Args(), os.Stdout); err != nil {
 		log.Fatal(err)

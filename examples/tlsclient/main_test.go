@@ -12,8 +12,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/bogdanfinn/tls-client/profiles"
-
 	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/leasehttp"
@@ -34,6 +32,9 @@ func TestSiteSeesTheHandshakeOfTheLibrary(t *testing.T) {
 			site := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				if r.ProtoMajor != major || !strings.HasPrefix(r.RemoteAddr, "127.0.62.") {
 					t.Errorf("a request in %s from %s", r.Proto, r.RemoteAddr)
+				}
+				if version := chrome(nil).profile.GetClientHelloId().Version; !strings.Contains(r.UserAgent(), " Chrome/"+version+".") {
+					t.Errorf("the User-Agent %q with the handshake of Chrome %s", r.UserAgent(), version)
 				}
 				w.Header().Set("Content-Encoding", "gzip")
 				body := gzip.NewWriter(w)
@@ -58,7 +59,7 @@ func TestSiteSeesTheHandshakeOfTheLibrary(t *testing.T) {
 			config := proxyclient.Config{
 				ProbeURL:  network.StartSite(mocknet.SiteConfig{}, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})).URL,
 				Rules:     []lease.Rule{{Name: "*", Blocked: lease.Signs{Text: "Are you human?"}}},
-				Transport: leasehttp.Config{TLSTransport: browser{profiles.Chrome_133, mocknet.Trust().RootCAs}.newTransport},
+				Transport: leasehttp.Config{TLSTransport: chrome(mocknet.Trust().RootCAs).newTransport},
 			}
 			for i, scheme := range []string{"http", "socks5", "http"} {
 				p := network.StartProxy(mocknet.ProxyConfig{Scheme: scheme, Dial: network.From(fmt.Sprint("127.0.62.", i+1))})

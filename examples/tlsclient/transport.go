@@ -17,8 +17,15 @@ import (
 
 // browser makes transports with one fingerprint.
 type browser struct {
-	profile profiles.ClientProfile
-	roots   *x509.CertPool // nil for those of the system
+	profile   profiles.ClientProfile
+	userAgent string         // sites compare it with the handshake
+	roots     *x509.CertPool // nil for those of the system
+}
+
+// chrome returns a browser whose handshake and User-Agent are those of one version. Change both together.
+func chrome(roots *x509.CertPool) browser {
+	const userAgent = "Mozilla/5.0 (Windows NT 10.0; Win64; x64) AppleWebKit/537.36 (KHTML, like Gecko) Chrome/133.0.0.0 Safari/537.36"
+	return browser{profiles.Chrome_133, userAgent, roots}
 }
 
 // newTransport is a leasehttp.Config.TLSTransport.
@@ -36,7 +43,7 @@ func (b browser) newTransport(_ lease.Endpoint, dial func(context.Context, strin
 	if err != nil {
 		return nil, err
 	}
-	return transport{client}, nil
+	return transport{client, b.userAgent}, nil
 }
 
 type dialer func(ctx context.Context, network, address string) (net.Conn, error)
@@ -46,11 +53,17 @@ func (d dialer) DialContext(ctx context.Context, network, address string) (net.C
 }
 
 // transport converts between net/http and the fork of it that tls-client uses.
-type transport struct{ tlsclient.HttpClient }
+type transport struct {
+	tlsclient.HttpClient
+	userAgent string
+}
 
 func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	req := &fhttp.Request{
 		Method: r.Method, URL: r.URL, Host: r.Host, Header: fhttp.Header(r.Header.Clone()), ContentLength: r.ContentLength,
+	}
+	if req.Header.Get("User-Agent") == "" {
+		req.Header.Set("User-Agent", t.userAgent)
 	}
 	if r.Body != http.NoBody {
 		req.Body = r.Body
