@@ -26,7 +26,8 @@ func TestCloseEndsCallsAndRetries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store, err := lease.NewMemory(lease.Config{})
 		testenv.Check(t, err)
-		store.Set(lease.Candidate{Key: "default/a", Endpoint: lease.Endpoint{Name: "a", Scheme: "http", Host: "192.0.2.7", Port: 3128}, MaxLeases: 1, Healthy: true})
+		endpoint := lease.Endpoint{Name: "a", Scheme: "http", Host: "192.0.2.7", Port: 3128}
+		store.Set(lease.Candidate{Key: "default/a", Endpoint: endpoint, MaxLeases: 1, Healthy: true})
 		api, err := discovery.New(discovery.Config{Proxies: proxy.NewMemory(proxy.MemoryConfig{}), Leases: store, AnyHost: true})
 		testenv.Check(t, err)
 		var calls atomic.Int32

@@ -75,7 +75,8 @@ func TestPageWaitsOnlyForTheGrantOfASlowStore(t *testing.T) {
 func TestRequestWithoutAWaitFollowsTheReleaseOfASlowStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := &slowStore{watched: newStore(t, nil), t: t}
-		store.Set(lease.Candidate{Key: "default/a", Endpoint: lease.Endpoint{Name: "a", Scheme: "http", Host: "192.0.2.7", Port: 3128}, MaxLeases: 1, Healthy: true})
+		endpoint := lease.Endpoint{Name: "a", Scheme: "http", Host: "192.0.2.7", Port: 3128}
+		store.Set(lease.Candidate{Key: "default/a", Endpoint: endpoint, MaxLeases: 1, Healthy: true})
 		rt := newTransport(t, leasehttp.Config{Store: store, Base: newPipes(t, func(http.ResponseWriter, *http.Request) {}), Wait: -1})
 		defer rt.Close()
 		for range 5 {
@@ -122,9 +123,10 @@ func TestTransportThatBypassesTheProxyGetsOneRequest(t *testing.T) {
 func TestTransportThatDialsIsNotHeldBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		base := newPipes(t, mocknet.InMemory(t).Front(func(http.ResponseWriter, *http.Request) { time.Sleep(time.Second) }, nil))
-		rt := newTransport(t, leasehttp.Config{Store: single(t), Base: base, TLSTransport: func(_ lease.Endpoint, dial mocknet.DialFunc) (http.RoundTripper, error) {
+		plain := func(_ lease.Endpoint, dial mocknet.DialFunc) (http.RoundTripper, error) {
 			return &http.Transport{DialTLSContext: dial}, nil
-		}})
+		}
+		rt := newTransport(t, leasehttp.Config{Store: single(t), Base: base, TLSTransport: plain})
 		defer rt.Close()
 		malformed, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://example.com/", nil)
 		malformed.Header.Set("Referer", "\n")
