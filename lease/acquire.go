@@ -108,7 +108,9 @@ func (m *Memory) resolveOrEnqueue(r *request, probe probeWait) (acquireResult, *
 	now := m.advance()
 	m.sessions.recall(r)
 	m.noteOwner(r, now)
+	r.direct = true
 	a, refusal := m.tryGrant(r, probe, now)
+	r.direct = false
 	switch {
 	case refusal == nil:
 		m.answerRepetitions(r.ID, now)

@@ -15,7 +15,7 @@ type Chooser interface {
 	// Choose returns the index of an option. There is at least one, and an index out of range means the first. Choose is not called
 	// for a sticky session or a redirect that keeps its proxy, nor for a late Request.Attempt. A call does not always lead to a
 	// lease. It is called with the store locked: it must return immediately, must not call the store, and must not keep or reorder
-	// the slice.
+	// the slice. A panic reaches the caller of Acquire. For a request that has waited, it is logged and means the first option.
 	Choose(target string, options []Option) int
 }
 

@@ -1,6 +1,10 @@
 package lease
 
-import "math"
+import (
+	"math"
+
+	"github.com/proxyfleet/fleet/internal/panics"
+)
 
 // A policy may prefer many proxies that a target refuses. No attempt of a request would then get a page, and without one its refusals
 // blame no proxy, so the policy would never learn of them. Later attempts therefore leave the policy.
@@ -21,13 +25,13 @@ func (p reversed) Rank(s Standing) Rank {
 type escalation [2]*order
 
 // newEscalation returns that of the policy whose order has an ID of at least -1.
-func newEscalation(policy Policy, id int) (e escalation) {
+func newEscalation(policy Policy, id int, guard *panics.Guard) (e escalation) {
 	switch policy.(type) {
 	case FewestActive, Spread, Random:
 		return e
 	}
 	for i, other := range []Policy{reversed{policy}, Spread{}} {
-		e[i] = newOrder(other, -2-len(e)*(id+1)-i)
+		e[i] = newOrder(other, -2-len(e)*(id+1)-i, guard)
 		if _, ok := policy.(Chooser); ok {
 			e[i].Last = (*member).failsFor
 		}

@@ -66,7 +66,7 @@ func (m *Memory) Flaw() error {
 		if !p.known {
 			continue
 		}
-		if p.indexed != p.candidate || p.node.Rank != p.rankBy(m.config.Policy, p.front, p.random) {
+		if p.indexed != p.candidate || p.node.Rank != p.rankBy(m.rules.policy, p.front, p.random) {
 			return fmt.Errorf("%s has changed without a mark", key)
 		}
 		known = append(known, &p.node)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/panics"
 	"github.com/proxyfleet/fleet/lease/internal/index"
 	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
@@ -67,8 +68,9 @@ type (
 )
 
 // newOrder returns the order of a policy other than the store's.
-func newOrder(policy Policy, id int) *order {
-	o := &order{ID: id, Rank: func(p *member, front index.Rank) index.Rank { return p.rankBy(policy, Rank(front), rand.Float64()) }}
+func newOrder(policy Policy, id int, guard *panics.Guard) *order {
+	guarded := Policy(guardedPolicy{policy, guard})
+	o := &order{ID: id, Rank: func(p *member, front index.Rank) index.Rank { return p.rankBy(guarded, Rank(front), rand.Float64()) }}
 	if _, ok := policy.(Chooser); ok {
 		o.Last = (*member).failsFor
 	}

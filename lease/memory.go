@@ -296,7 +296,7 @@ func (m *Memory) reindex(p *member, now time.Time) (freed bool) {
 		m.members.forgetIfUnused(p)
 		return false
 	}
-	p.rerank(m.config.Policy, m.lastGrantedRank)
+	p.rerank(m.rules.policy, m.lastGrantedRank)
 	if p.indexed == p.candidate {
 		return m.index.Update(&p.node, now)
 	}

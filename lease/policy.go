@@ -13,6 +13,7 @@ import (
 //
 // Rank returns the rank of a proxy. The store calls it when the proxy or its leases change, and keeps the result, so it must
 // depend only on the standing. It is called with the store locked: it must return immediately and must not call the store.
+// A panic ranks the proxy last, and is logged to Config.Logger.
 type Policy interface {
 	Rank(s Standing) Rank
 }

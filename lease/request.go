@@ -13,8 +13,9 @@ import (
 // For example, Request{Target: "shop.example", Part: "/search"} has the key of that part, unless a rule limits the whole target.
 type request struct {
 	Request
-	key   targetKey
-	owner *owner // nil until the store is locked
+	key    targetKey
+	owner  *owner // nil until the store is locked
+	direct bool   // its own goroutine is choosing, and so gets a panic of the Chooser
 }
 
 // restoredRequest is the inverse of request.record.

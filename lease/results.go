@@ -152,6 +152,7 @@ func (t *resultTable) chooseAmong(c Chooser, free []*member, fixed int, r *reque
 		if sound := slices.IndexFunc(offered, (*member).Demoted); sound > 0 {
 			offered = offered[:sound]
 		}
+		t.options = t.options[:0] // a panic may have left some
 		for _, p := range offered {
 			t.options = append(t.options, Option{Candidate: p.candidate, Active: p.open.Len(), Results: p.resultsFor(r.key)})
 		}

@@ -11,6 +11,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/proxyfleet/fleet/internal/panics"
 	"github.com/proxyfleet/fleet/lease/internal/index"
 	"github.com/proxyfleet/fleet/lease/internal/pace"
 )
@@ -175,12 +176,14 @@ func (r *rule) mayBackOffForBan(ban report) bool {
 type ruleSet struct {
 	// These fields never change, so they may be read without the store's lock.
 	config       *Config
-	ownWindow    bool         // the configuration has set CooldownWindow
-	unmatched    *rule        // for targets without a rule
-	spread       *order       // for Request.Spread; nil if the configuration names a policy
-	chooserOrder *order       // nil unless the policy of the configuration is a Chooser
-	escalation   escalation   // of the policy of the configuration
-	selects      *atomic.Bool // any rule has a selector
+	ownWindow    bool          // the configuration has set CooldownWindow
+	guard        *panics.Guard // of all policies
+	policy       Policy        // that of the configuration, guarded
+	unmatched    *rule         // for targets without a rule
+	spread       *order        // for Request.Spread; nil if the configuration names a policy
+	chooserOrder *order        // nil unless the policy of the configuration is a Chooser
+	escalation   escalation    // of the policy of the configuration
+	selects      *atomic.Bool  // any rule has a selector
 
 	byName   map[string]*rule
 	bySuffix map[string]*rule // without "*."
@@ -189,14 +192,16 @@ type ruleSet struct {
 // newRuleSet returns the rules of a configuration. given is the same one before its defaults were filled in.
 func newRuleSet(c *Config, given Config) ruleSet {
 	s := ruleSet{config: c, ownWindow: given.CooldownWindow != 0, selects: new(atomic.Bool)}
+	s.guard = panics.NewGuard(c.Logger, c.Recorder)
+	s.policy = guardedPolicy{c.Policy, s.guard}
 	s.unmatched = s.newRule(Rule{})
 	if given.Policy == nil {
-		s.spread = newOrder(c.rotation(), -1) // Rules number their orders from 0.
+		s.spread = newOrder(c.rotation(), -1, s.guard) // Rules number their orders from 0.
 		s.spread.Last = (*member).lagsFor
 	}
-	s.escalation = newEscalation(c.Policy, -1)
+	s.escalation = newEscalation(c.Policy, -1, s.guard)
 	if _, ok := c.Policy.(Chooser); ok {
-		s.chooserOrder = newOrder(c.Policy, -1)
+		s.chooserOrder = newOrder(c.Policy, -1, s.guard)
 	}
 	s.replace(s.compile(c.Targets))
 	return s
@@ -248,8 +253,8 @@ func (s *ruleSet) compile(rules []Rule) map[string]*rule {
 		if i := slices.IndexFunc(ordered, func(other *rule) bool { return reflect.DeepEqual(other.Policy, r.Policy) }); i >= 0 {
 			r.order, r.escalation = ordered[i].order, ordered[i].escalation
 		} else {
-			r.order = newOrder(r.Policy, len(ordered))
-			r.escalation = newEscalation(r.Policy, len(ordered))
+			r.order = newOrder(r.Policy, len(ordered), s.guard)
+			r.escalation = newEscalation(r.Policy, len(ordered), s.guard)
 			ordered = append(ordered, r)
 		}
 	}
@@ -299,10 +304,14 @@ func (s *ruleSet) escalatedOrder(r *request) *order {
 
 // chooserFor returns the policy of a request if that is a [Chooser] and decides on it, or else nil.
 func (s *ruleSet) chooserFor(r *request) Chooser {
-	if s.escalatedOrder(r) != nil {
+	switch c := s.chooserOf(r.key); {
+	case c == nil, s.escalatedOrder(r) != nil:
 		return nil
+	case r.direct:
+		return c
+	default:
+		return guardedChooser{c, s.guard}
 	}
-	return s.chooserOf(r.key)
 }
 
 // chooserOf returns the policy of a target if that is a [Chooser], or else nil.

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"sync"
 
+	"github.com/proxyfleet/fleet/internal/panics"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/internal/engine"
 	"github.com/proxyfleet/fleet/lease/valkeylog"
@@ -96,7 +97,8 @@ func (h *holder) hold(ctx context.Context) error {
 		case <-ctx.Done():
 		}
 	}()
-	t := &tenure{store: store, log: log, onEnd: func(f func()) func() bool { return context.AfterFunc(ctx, f) }}
+	guard := panics.NewGuard(h.config.Log.Logger, nil)
+	t := &tenure{store: store, log: log, guard: guard, onEnd: func(f func()) func() bool { return context.AfterFunc(ctx, f) }}
 	h.setCurrent(t)
 	defer h.setCurrent(nil)
 	return reconnect(ctx, h.address, func() error { return serve(ctx, h.address, t) })
@@ -106,6 +108,7 @@ func (h *holder) hold(ctx context.Context) error {
 type tenure struct {
 	store *lease.Memory
 	log   *valkeylog.Log
+	guard *panics.Guard
 	onEnd func(func()) (stop func() bool)
 }
 
@@ -128,6 +131,7 @@ func (t *tenure) execute(ctx context.Context, c call) (result, error) {
 }
 
 func (t *tenure) dispatch(ctx context.Context, c call) (r result, err error) {
+	defer t.guard.Recover(panics.Policy, "Choose", &err)
 	if c.Method == signs {
 		r.signs, err = t.store.Signs(ctx)
 	} else {
