@@ -29,10 +29,10 @@ func startGuard(cmd *exec.Cmd, _ string) (g guard) {
 	return g
 }
 
-// limit sets the flags of the job. A process may always ask to start outside the job, because that start would otherwise fail.
+// limit sets the flags of the job. It allows no breakaway: the nested jobs of Node and of a venv would pass that on to all their children.
 func (g guard) limit(flags uint32) error {
 	var l windows.JOBOBJECT_EXTENDED_LIMIT_INFORMATION
-	l.BasicLimitInformation.LimitFlags = flags | windows.JOB_OBJECT_LIMIT_BREAKAWAY_OK
+	l.BasicLimitInformation.LimitFlags = flags
 	_, err := windows.SetInformationJobObject(g.job, windows.JobObjectExtendedLimitInformation, uintptr(unsafe.Pointer(&l)), uint32(unsafe.Sizeof(l)))
 	return err
 }

@@ -18,7 +18,7 @@ type wgetrc struct {
 
 // wgetrcs returns the two files that wget reads, in that order. A missing one is empty.
 func (e Environment) wgetrcs() (system, user wgetrc) {
-	home := e.get("HOME")
+	home := cmp.Or(e.get("HOME"), e.get("USERPROFILE"))
 	return readWgetrc(cmp.Or(e.get("SYSTEM_WGETRC"), systemWgetrc), home), readWgetrc(cmp.Or(e.get("WGETRC"), filepath.Join(home, ".wgetrc")), home)
 }
 

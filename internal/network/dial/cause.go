@@ -51,6 +51,9 @@ func IsLocal(err error) bool {
 // and connecting it sends nothing: it fails likewise if the address is missing.
 func outOfPorts(err error) bool {
 	op, ok := errors.AsType[*net.OpError](err)
+	if ok && op.Op == "dial" && sockerr.Is(err, syscall.EADDRINUSE) { // on Windows, and with a source address
+		return true
+	}
 	if !ok || !sockerr.Is(err, syscall.EADDRNOTAVAIL) {
 		return false
 	}

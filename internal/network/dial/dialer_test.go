@@ -116,6 +116,7 @@ func TestFaultsWithoutAConnection(t *testing.T) {
 	}{
 		{"a.test:1", syscall.ECONNREFUSED, dial.Unusable},
 		{"a.test:1", syscall.EMFILE, dial.Local},
+		{"a.test:1", &net.OpError{Op: "dial", Err: syscall.EADDRINUSE}, dial.Local},
 		{"a.test\r\nb:1", syscall.ECONNREFUSED, dial.Local},
 		{"a.test:65536", syscall.ECONNREFUSED, dial.Local},
 		{strings.Repeat("a", 256) + ":1", syscall.ECONNREFUSED, dial.Local},
