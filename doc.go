@@ -43,4 +43,21 @@
 //	}
 //	go func() { stopped <- f.Run(ctx) }()
 //	grant, err := f.Leases().Acquire(ctx, lease.Request{Target: "example.com", Wait: time.Minute})
+//
+// # Panics
+//
+// A panic in a custom part does not end the process from the fleet's goroutines. The first at each place is logged with its stack. The
+// resulting error wraps one with the method Stack() string. The result depends on the part:
+//
+//   - A provider: a transient error. After Create, the fleet assumes that an instance may exist. After Watch, it only polls.
+//   - A provider's Run or Opened, or a store's Watch: the fleet stops, and Run returns the error.
+//   - Another method of a [Store]: a failed call, which is retried.
+//   - A prober: a failed probe.
+//   - A policy: after Rank, the proxy is ranked last. After Choose, a request that has waited gets the first option.
+//   - A lease store: a failed call. A lease that cannot be released expires.
+//   - A transport's DialContext, its connection, the hooks of Base, or TLSTransport in a hedged request: the request fails, and no
+//     proxy is blamed.
+//
+// On the caller's own goroutine, a panic in Classify, TLSTransport, a policy's Choose or the store's Acquire reaches the caller, after
+// the transport has released its lease and connection.
 package fleet

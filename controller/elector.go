@@ -69,6 +69,14 @@ func (c ElectorConfig) withDefaults() ElectorConfig {
 // If clocks run at the same rate, a term ends before the next begins: the other replicas count LeaseDuration from when they saw a
 // renewal, and the leader counts a shorter time from before it requested it. If another replica holds the Lease anyway, because
 // it was deleted or this replica was paused, the term ends as soon as the elector reads that.
+//
+// It speaks the protocol of client-go's package leaderelection, which TestElectorBesideClientGo checks. A wrapper would have to replace
+// most of that package, which also imports the client of every API group. In v0.37:
+//
+//   - RenewDeadline counts from the next attempt and not from the last success, so a paused leader can overlap its successor by 10 s.
+//   - ReleaseOnCancel frees the Lease before the leader's work stops, and can prolong a lost term by 10 s. Without it, every graceful
+//     shutdown leaves 15 s without a leader.
+//   - GetLeader returns expired holders, and the lock cannot store the keys of replicas or the Lease's owner.
 type Elector struct {
 	cfg       ElectorConfig
 	lock      *lock

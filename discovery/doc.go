@@ -11,4 +11,7 @@
 // Replicas that do not lead serve the proxies themselves and forward other requests; see [Config.Leader].
 //
 // Package client is the Go client.
+//
+// A sweep on demand is synchronous, because a 202 would force the server to store results and scripts to poll. The status page is
+// rendered by the server, so that it works without JavaScript and no script holds the token.
 package discovery

@@ -39,6 +39,10 @@
 // proxyfleet.invalid also answers in tunnels to port 80. It rejects requests with Origin or a cross-site Sec-Fetch-Site, so that a
 // web page cannot report its own proxy. Each gateway has its own lease for a session, and makes room only among its own clients.
 //
+// Sessions and redirects keep their proxy across gateways whose tokens have the same name. The built-in gateway has none, so it does
+// not share them with gateways that have a named token. After a session has moved, the gateway closes its tunnels of HTTP/1.1, and
+// checks for that at most once a second. Tunnels of HTTP/2 stay open until the session opens a new one on that gateway.
+//
 // # Inspection
 //
 // CONNECT succeeds without a lease, so the gateway's own errors arrive as responses inside TLS. A client of HTTP/1.1 gets that version

@@ -16,4 +16,7 @@
 //
 // A sweep ends after ten minutes, or after five if a client of the API has started it, and the next one does the rest. Each is a span
 // gc.sweep, with the attributes gc.listed, gc.deleted, gc.failed, gc.held and gc.unreadable.
+//
+// An approval to exceed the deletion limit covers one run, because a standing one could delete instances that the operator never
+// reviewed.
 package gc

@@ -6,4 +6,7 @@
 //
 // The labels are bounded. The series of a proxy (namespace/name) are removed with it. The target of a lease is not a label,
 // because crawlers choose any number of them. The page docs/reference/metrics.md describes every series.
+//
+// The program serves metrics on a listener of their own, without authentication or TLS: they contain no secrets, and scrapers should
+// not hold API tokens.
 package metrics

@@ -23,6 +23,9 @@
 // that has not paid, it halves them for as long as the pages do not fall, but only as far as the budget allows them to return. The
 // next step up follows after 10 minutes, and each further failure doubles that time, up to an hour.
 //
+// Each step takes at least 30 seconds. Gains under 15% count as noise, so the pages can level off that far below a site's global limit.
+// Below one page a second, shrinking again can take 20 minutes or more.
+//
 // # Members
 //
 //   - Members are named NAME-ZONE-N or NAME-N. A new one goes to the emptiest zone, and the members of a removed zone are replaced.
@@ -32,6 +35,15 @@
 //   - A member that never becomes Ready stops further replacements in a full pool. MaxAge replaces it after at least 15 minutes,
 //     unless it waits for capacity or is the first of its template.
 //   - A deleted pool stays until its members are gone.
+//
+// # Bans
+//
+// If the cloud reassigns a banned address, the pool tries again, up to CreatesPerHour. If MaxInstances allows, it keeps those machines
+// until it gets another address, so that the cloud cannot assign the same one again. It reports BansPersist in these cases:
+//
+//   - Three successors are banned or share a banned member's address. Replacements then stop for an hour.
+//   - Most members, and at least two, are banned, but not all. None is replaced.
+//   - All are banned. One is replaced each hour.
 //
 // # Restarts
 //

@@ -1,5 +1,15 @@
 // Package tracing exports the spans of a program as the OTEL_* variables configure it. It is a package of its own so that only
 // the programs that name it link the OpenTelemetry SDK, its exporters and gRPC.
+//
+// # Spans
+//
+//   - gateway.tunnel and gateway.request: one tunnel or request, with gateway.lease, gateway.attempt and gateway.dial below it. An
+//     attempt has the site's http.response.status_code.
+//   - leasehttp.request: one request of a Go crawler, with the same children, named leasehttp.*.
+//   - "GET /v1/proxies" and the other routes: one API request. It joins the trace of a caller that sends traceparent.
+//   - "Reconcile Proxy": one pass over a proxy, with reconcile.*, status.patch and provider.* below it.
+//   - gc.sweep and providerhealth.check: one run of garbage collection, and one round of provider checks.
+//   - health.probe: one probe. Only with --trace-health-probes, because probes are so frequent.
 package tracing
 
 import (

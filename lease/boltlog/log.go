@@ -7,6 +7,8 @@
 // The file is a bbolt database with the current state only: no history and no credentials. One goroutine commits all queued
 // records in one transaction, so concurrent grants share a write and a single grant is not delayed. A crash loses nothing that
 // was confirmed. A damaged file is an error and is never treated as empty, because its leases may be in use.
+//
+// Register every proxy with the store's Set before the first request, because the store treats unknown proxies as deleted.
 package boltlog
 
 import (

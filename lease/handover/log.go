@@ -1,5 +1,11 @@
 // Package handover passes the state of a lease store to a successor in one message of bounded size. It serves processes that end
 // in order and share neither a disk nor an engine. A crash loses the state.
+//
+// In Kubernetes, a new leader that cannot read the message retries for 3 to 10 seconds. It then starts without it, and cannot hand over
+// its own leases later.
+//
+// A re-elected leader still has its cooldowns in memory, and its leases and sessions unless another replica led in between. "cooldown
+// clear" does not reach former leaders, so it has to be repeated if cooldowns reappear.
 package handover
 
 import (

@@ -3,6 +3,10 @@
 // A [Transport] is an [http.RoundTripper] over any [lease.Store]. It leases a proxy for the target of a request, sends the
 // request, reports the outcome, and retries through another proxy if that may help. The lease ends with the
 // response body.
+//
+// If a custom store takes over 5 ms a call, the transport notices within a few calls, and sends successes and releases in the
+// background, in order for each lease. A page still waits for the report of a refusal, before a redirect or a session's move, and once
+// 1,024 calls are pending. Flush and Close deliver the rest.
 package leasehttp
 
 import (

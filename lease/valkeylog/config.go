@@ -16,7 +16,8 @@ type Config struct {
 	//	master_set              the primary's name at the sentinels; the hosts are then sentinels
 	//	db                      the number of the database; defaults to 0
 	//	replicas                how many replicas must confirm each write (WAIT); defaults to 0
-	//	term                    how long a silent holder keeps the log; defaults to 3s
+	//	term                    how long a silent holder keeps the log, from 100ms to 10m; defaults to 3s. Calls time out
+	//	                        after half of it. All processes need the same value
 	//	password_file           a file with the password; defaults to Password
 	//	sentinel_user           the user at the sentinels; defaults to their default user
 	//	sentinel_password_file  a file with the password of the sentinels; defaults to that of the engine

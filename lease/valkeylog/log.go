@@ -12,6 +12,10 @@
 //	{NAME}:holder    the fence until that deadline, for release 0.2.0; or a mark that the log is released
 //	{NAME}:log       a hash of the records, with their format, the last batch and the offset of the holder's clock
 //	{NAME}:draft     the next log, while it is written again
+//
+// The client is valkey-go, which supports Sentinel and clusters without further dependencies.
+//
+// Register every proxy with the store's Set before the first request, because the store treats unknown proxies as deleted.
 package valkeylog
 
 import (

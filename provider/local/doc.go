@@ -1,6 +1,9 @@
 // Package local is the provider whose instances are listeners of this process: forward proxies for HTTP and CONNECT, each with its own
 // listen address and optionally its own source address. docs/providers/local.md has the settings, rules and limits.
 //
+// The proxy uses net/http/httputil and undoes its header rewriting, because github.com/elazarl/goproxy supports no protocol upgrades
+// other than WebSocket.
+//
 // # State
 //
 // Each instance is a file in the state directory with its address, port, marks, incarnation and a salted hash of its credentials. New

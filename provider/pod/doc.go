@@ -13,6 +13,9 @@
 // An ID is namespaces/NAMESPACE/pods/NAME, and the incarnation is the pod's UID. If the watch has missed a deletion, or the namespace
 // was edited, the successor waits until Settle has passed since the last create.
 //
+// After a change of the namespace, the fleet keeps managing the old pods as long as it has access to them. Garbage collection covers
+// only the new namespace.
+//
 // # Drains
 //
 // A proxy is offered once the budget counts its pod, or after 10 seconds. The budget counts a pod for twice Settle after it is gone or

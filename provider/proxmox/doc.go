@@ -8,6 +8,8 @@
 //
 // docs/providers/proxmox.md covers set-up, privileges and reasons.
 //
+// It has its own client, because Proxmox VE has no official one for Go, and the provider needs error status codes and upload deadlines.
+//
 // # Instances
 //
 // An ID is clusters/AUTHORITY/vms/VMID/NAME, and the incarnation is the SMBIOS UUID. The tags include the VMID, so a clone is ignored.

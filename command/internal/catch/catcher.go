@@ -4,6 +4,17 @@
 // the socket is connected to this process instead, which reads the host from the first bytes. Neither root nor a namespace is needed.
 //
 // It is a guard for honest programs and no sandbox: a program can change an address after it was checked.
+//
+// Unlike a preloaded library, seccomp covers static binaries. Docker and Ubuntu deny network namespaces by default, and those would cut
+// the command off from local services. Rewriting the address in a program's memory is unsafe, because the program may reuse that
+// buffer. Catching is opt-in because it breaks sudo.
+//
+// # Rare side effects
+//
+//   - A client that sends nothing is closed after a minute on ports 80 and 443, and otherwise after 5 seconds.
+//   - TCP Fast Open by sendto, io_uring, and the sockets of 32-bit programs fail.
+//   - A signal may interrupt connect or getpeername, and Python then reports a broken pipe. That matters under a profiler.
+//   - A process that forbids tracing, such as ssh-agent, or has changed its user cannot connect, unless the run has CAP_SYS_PTRACE.
 package catch
 
 import (

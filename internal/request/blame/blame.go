@@ -26,6 +26,10 @@
 //
 // The comment of a rule says which behavior of sites it serves, and names a test that fails without it, if one is known. A "crawl" there is
 // a simulated crawl in internal/tests/yield.
+//
+// If a client with a cookie or key gets only 429s and the canary request succeeds, the cause may be its login or a run of bad URLs.
+// After 12 s, the request that tests for recovery therefore returns the site's response, so that its worker brings a new URL. A real
+// limit then costs one page for each test. Once waiting has helped at a site, that begins only after 70 s.
 package blame
 
 import (

@@ -11,7 +11,7 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// structured reads the header RateLimit: a list of limits since draft 8, and a dictionary in draft 7.
+// structured reads the header RateLimit: a list of limits since draft 8, and a dictionary in draft 7. Both are HTTP structured fields.
 func structured(lines []string, h http.Header, now time.Time) lease.Quota {
 	if !bounded(lines) {
 		return lease.Quota{}

@@ -14,4 +14,14 @@
 // [Exchange.Close] says whether the answer leaves the connection fit for another request.
 //
 // A goroutine takes locks in this order: idleConns.mu or slotTable.mu, the lock of keepAlives, conn.mu.
+//
+// Each connection has its own http.Transport. A shared one without keep-alive sends "Connection: close", unlike browsers, and can hand
+// a connection to another client.
+//
+// A POST, or any request with a body, fails if the server closes the connection just as it is sent. It therefore reuses only
+// connections that have been idle for under 25 ms, or for less than that server's observed keep-alive time, up to 15 s. It is resent
+// only if nothing was written, or if HTTP/2 reports it as unprocessed: by REFUSED_STREAM, or for a request with a body by GOAWAY.
+//
+// At a proxy's limit of connections, idle ones close to make room, leaving one slot for probes. A session's requests wait up to 10 s
+// for a slot, and its tunnels do not wait. With a limit of 1 or 2, POSTs rarely reuse connections.
 package upstream

@@ -13,6 +13,9 @@ import (
 
 // Redactor keeps the login of a proxy from clients and logs. A proxy that reads a request may answer it with an error that quotes the
 // login, such as "user abc:xyz has no credit", and need not mark that answer as its own.
+//
+// A password or user name of fewer than six characters, and a user name of letters only, is redacted only where it appears as
+// user:password.
 type Redactor struct {
 	request *http.Request
 	proxy   *lease.Endpoint

@@ -1,5 +1,7 @@
 // Package cluster starts real Kubernetes clusters for tests: etcd and an API server, and, where the configuration asks for them, the
 // controllers and a node that runs pods. Package programs finds the parts, and the scripts that start them are in hack/testenv/k8s.
+//
+// client-go's fake would not do: it lacks schemas, RBAC, interrupted watches and expired lists.
 package cluster
 
 import (

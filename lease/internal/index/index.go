@@ -8,6 +8,8 @@
 // Proxies have two levels, regular and fallback, and a query is for one of them. A query for fallback proxies always builds its lane.
 //
 // The total number of entries is bounded. Beyond the bound the index drops lanes that were not used recently.
+//
+// An index for each attribute would need an intersection for every request.
 package index
 
 import (
