@@ -11,6 +11,7 @@ import (
 
 	"github.com/proxyfleet/fleet/discovery/internal/page"
 	"github.com/proxyfleet/fleet/discovery/internal/wire"
+	"github.com/proxyfleet/fleet/internal/panics"
 	"github.com/proxyfleet/fleet/internal/request/history"
 	requests "github.com/proxyfleet/fleet/internal/request/route"
 )
@@ -30,6 +31,7 @@ type api struct {
 	byPattern    map[string]route
 	pages        *page.Renderer
 	admission    *admission
+	guard        *panics.Guard
 	lists, plans semaphore
 	leaseFields  []string                  // of wire.LeaseRequest, which each page sends
 	history      *history.Server           // nil without Leases
@@ -50,6 +52,7 @@ func New(c Config) (http.Handler, error) {
 		lists: make(semaphore, maxLists), plans: make(semaphore, maxPlans),
 	}
 	a.leaseFields = fieldNames(reflect.TypeFor[wire.LeaseRequest]())
+	a.guard = panics.NewGuard(a.Logger, a.Recorder)
 	a.admission = &admission{limit: int64(a.MaxRequests), log: a.Logger}
 	if a.Leases != nil {
 		a.history = history.NewServer(a.Leases, a.Logger)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/proxyfleet/fleet/auth"
 	"github.com/proxyfleet/fleet/discovery/internal/wire"
+	"github.com/proxyfleet/fleet/internal/panics"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -76,8 +77,12 @@ func ownerOf(c auth.Client, named string) string {
 // await makes a call of the lease store that may wait. A shutdown ends the wait at once. If too many requests are waiting, a
 // further one only gets what is free now.
 func (a *api) await(w http.ResponseWriter, r *http.Request, wait time.Duration, call func(context.Context, time.Duration) error) error {
+	guarded := func(ctx context.Context, wait time.Duration) (err error) {
+		defer a.guard.Recover(panics.LeaseStore, "Acquire or Admit", &err)
+		return call(ctx, wait)
+	}
 	if wait == 0 || !a.admission.mayWait() {
-		err := call(r.Context(), 0)
+		err := guarded(r.Context(), 0)
 		if _, ok := errors.AsType[*lease.NoMatch](err); ok && wait > 0 {
 			return a.admission.refuse(w)
 		}
@@ -86,7 +91,7 @@ func (a *api) await(w http.ResponseWriter, r *http.Request, wait time.Duration, 
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(wait + answerTimeout))
 	running, stop := a.whileRunning(r.Context())
 	defer stop()
-	err := call(running, wait)
+	err := guarded(running, wait)
 	if err != nil && errors.Is(context.Cause(running), errEnding) {
 		return errEnding
 	}

@@ -313,7 +313,7 @@ func (m *Memory) open(p *member, r *request, now time.Time) *held {
 	h.country = r.countryOn(p.candidate)
 	h.client = r.Client
 	h.owner = r.owner
-	h.owner.open++
+	m.owners.noteGrant(h.owner)
 	h.hasFallback = m.index.Fallbacks() > 0
 	if p.candidate.Fallback {
 		h.fallback = newFallbackUse(r)

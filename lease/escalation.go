@@ -9,7 +9,7 @@ import (
 // A policy may prefer many proxies that a target refuses. No attempt of a request would then get a page, and without one its refusals
 // blame no proxy, so the policy would never learn of them. Later attempts therefore leave the policy.
 
-// escalatedAttempt is the Request.Attempt that gets the proxy which the policy likes least. The next one gets the one that has been unused for longest.
+// escalatedAttempt is the Request.Attempt of the third attempt, which gets the proxy that the policy ranks last. The fourth gets the least recently used one.
 const escalatedAttempt = 2
 
 // reversed is the opposite of a policy.

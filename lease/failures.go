@@ -24,11 +24,12 @@ type failures struct {
 	count      int
 	released   int // leases without a failure since the last one
 	last       time.Time
-	suspension time.Duration // length of the latest one
-	penalty    bool          // the proxy is offered last or, from suspendAfter failures on, not at all
-	until      time.Time     // end of the penalty or, after that, of the series
-	by         *owner        // the only one whose leases have failed, or nil
-	confined   bool          // its suspension holds only for that one
+	suspension time.Duration  // length of the latest one
+	penalty    bool           // the proxy is offered last or, from suspendAfter failures on, not at all
+	until      time.Time      // end of the penalty or, after that, of the series
+	byOwner    map[*owner]int // the failures, also of leases that are older than a suspension
+	by         *owner         // the one with most of them, or nil
+	confined   bool           // its suspension holds only for that one
 	timeline.Position
 }
 
@@ -41,10 +42,27 @@ func (f *failures) suspendsOnly(o *owner) bool {
 	return f.proxy.failures == f && f.suspends() && f.confined && f.by == o
 }
 
-// confine limits the series to the owner that has reported it, if there is only one. It may be cut off from the proxies.
+// note counts a failure for its owner.
+func (f *failures) note(o *owner) {
+	f.byOwner[o]++
+	if f.byOwner[o] > f.byOwner[f.by] {
+		f.by = o
+	}
+}
+
+// isConfirmed reports whether the other owners have failed often enough to suspend the proxy themselves.
+func (f *failures) isConfirmed() bool {
+	others := -f.byOwner[f.by]
+	for _, n := range f.byOwner {
+		others += n
+	}
+	return others >= suspendAfter
+}
+
+// confine limits an unconfirmed series to the owner that has reported most of it, which may be cut off from the proxies.
 func (f *failures) confine() {
-	f.confined = f.by != nil
-	if f.confined && f.suspends() && len(f.by.avoided()) < maxAvoided && !slices.Contains(f.by.suspended, f) {
+	f.confined = f.by != nil && !f.isConfirmed()
+	if f.confined && f.suspends() && len(f.by.suspensions()) < maxAvoided && !slices.Contains(f.by.suspended, f) {
 		f.by.suspended = append(f.by.suspended, f)
 	}
 }
@@ -75,31 +93,30 @@ func (t *failureTable) fail(p *member, by *slot, now time.Time) {
 	}
 	by.failed = true
 	if p.failures == nil {
-		p.failures = &failures{proxy: p, by: by.owner}
+		p.failures = &failures{proxy: p, byOwner: map[*owner]int{}}
 	}
 	f := p.failures
 	f.last, f.released = now, 0
-	if f.by != by.owner { // Another owner confirms it.
-		f.by, f.confined = nil, false
-		t.touched.proxy(p)
+	f.note(by.owner)
+	if !f.suspends() { // Otherwise the lease is older than the suspension, or of another owner.
+		t.extend(f, now)
 	}
-	if f.suspends() {
-		return // The lease is older than the suspension.
-	}
-	f.count++
-	if f.count >= suspendAfter {
-		f.suspension = min(max(2*f.suspension, minSuspension), maxSuspension)
-	}
-	f.penalty, f.until = true, now.Add(max(f.suspension, minSuspension))
 	f.confined = false
 	if t.owners.isShared() {
 		f.confine()
 	}
-	if f.suspends() {
-		t.notices.suspension(by.owner, p, now)
-	}
-	t.order.Put(f)
 	t.touched.proxy(p)
+}
+
+// extend adds a failure to a series, and starts its penalty.
+func (t *failureTable) extend(f *failures, now time.Time) {
+	f.count++
+	if f.count >= suspendAfter {
+		f.suspension = min(max(2*f.suspension, minSuspension), maxSuspension)
+		t.notices.suspension(f.by, f.proxy, now)
+	}
+	f.penalty, f.until = true, now.Add(max(f.suspension, minSuspension))
+	t.order.Put(f)
 }
 
 // confine limits each series to the owner that has reported it.
@@ -110,11 +127,11 @@ func (t *failureTable) confine() {
 	}
 }
 
-// worked ends the series of failures, because a target has answered through the proxy. It does not end a suspension: the
-// answer may be older.
-func (t *failureTable) worked(p *member) {
+// worked ends the series of failures, because a target has answered through the proxy. It does not end a suspension
+// that holds for the owner: the answer may be older.
+func (t *failureTable) worked(p *member, o *owner) {
 	p.failedExits = 0
-	if !p.suspended() {
+	if p.failures != nil && !p.suspended() && !p.failures.suspendsOnly(o) {
 		t.forget(p)
 	}
 }
@@ -128,7 +145,7 @@ func (t *failureTable) countRelease(h *held) {
 	if f := h.proxy.failures; f != nil && !h.failed {
 		f.released++
 		if f.released >= forgetAfter {
-			t.worked(h.proxy)
+			t.worked(h.proxy, h.owner)
 		}
 	}
 }

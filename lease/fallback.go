@@ -113,6 +113,12 @@ func (t *fallbackTable) refusal(r *request, regular *NoMatch, now time.Time) *No
 func (t *fallbackTable) need(r *request, now time.Time) need {
 	q := t.rules.query(r, false)
 	n := t.index.CensusFor(&q, now).Usabilities
+	for _, f := range r.owner.suspensions() {
+		if p := f.proxy; p.isAt(false) && p.node.Matches(r.Selector) {
+			n[p.Usability(r.key.String())]--
+			n[index.Down]++
+		}
+	}
 	switch working := n[index.Usable] + n[index.Refused]; {
 	case r.Fallback && working+n[index.Starting] > 0, n[index.Usable] == 0 && n[index.Refused] > 0:
 		return gatedNeed

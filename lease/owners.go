@@ -15,6 +15,8 @@ const (
 	maxOwners = 512
 	// Of an owner's share of the leases, one in reservedPart is kept free for it: at least one lease, and at most maxReserved.
 	reservedPart, maxReserved = 4, 8
+	// maxSelectors bounds the selectors for which an owner has a reserve.
+	maxSelectors = 8
 	// maxAvoided bounds the proxies that are suspended for one owner alone. Further ones are only offered last.
 	maxAvoided = 100
 )
@@ -22,10 +24,10 @@ const (
 // owner is a team that shares the store; see Request.Owner.
 type owner struct {
 	name      string
-	open      int               // its open leases
-	asked     time.Time         // its last request, or zero if that is longer ago than ownerMemory
-	selector  map[string]string // of that request
-	suspended []*failures       // the series that may hold only for it
+	open      int                 // its open leases
+	asked     time.Time           // its last request, or zero if that is longer ago than ownerMemory
+	selectors []map[string]string // of its latest requests, each once
+	suspended []*failures         // the series that may hold only for it
 }
 
 // label returns the name of an owner, which may be nil.
@@ -36,16 +38,41 @@ func (o *owner) label() string {
 	return o.name
 }
 
-// avoided returns the names of the proxies that are suspended for the owner alone. o may be nil.
-func (o *owner) avoided() (names []string) {
+// suspensions returns the series that hold for the owner alone. o may be nil.
+func (o *owner) suspensions() []*failures {
 	if o == nil || len(o.suspended) == 0 {
 		return nil
 	}
 	o.suspended = slices.DeleteFunc(o.suspended, func(f *failures) bool { return !f.suspendsOnly(o) })
-	for _, f := range o.suspended {
+	return o.suspended
+}
+
+// avoided returns the sorted names of their proxies.
+func (o *owner) avoided() (names []string) {
+	for _, f := range o.suspensions() {
 		names = append(names, f.proxy.candidate.Endpoint.FullName())
 	}
-	return names
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// wants reports whether the owner has lately asked for proxies such as p.
+func (o *owner) wants(p *member) bool { return slices.ContainsFunc(o.selectors, p.node.Matches) }
+
+func indexOfSelector(all []map[string]string, selector map[string]string) int {
+	return slices.IndexFunc(all, func(s map[string]string) bool { return maps.Equal(s, selector) })
+}
+
+// reserve is a result of reservedAgainst. One release may have the store try hundreds of waiting requests of one owner.
+type reserve struct {
+	key   reserveKey
+	names []string
+}
+
+type reserveKey struct {
+	owner    *owner
+	count    int
+	fallback bool
 }
 
 // ownerTable keeps one owner from taking the last free leases of the others. It costs nothing while only one asks.
@@ -53,6 +80,9 @@ type ownerTable struct {
 	byName map[string]*owner
 	active []*owner  // those that have asked lately
 	due    time.Time // when the first of them may cease to be active, or zero
+
+	reserve  reserve // valid until the next call of the store, grant or end
+	withheld bool    // a request may wait because of a reserve
 
 	index   *index.Index[*member]
 	waiting *waitQueue
@@ -70,9 +100,10 @@ func (t *ownerTable) ask(r *request, now time.Time) (o *owner, second bool) {
 		t.due = now
 	}
 	o.asked = now
-	if !maps.Equal(o.selector, r.Selector) {
-		o.selector = maps.Clone(r.Selector)
+	if indexOfSelector(o.selectors, r.Selector) < 0 {
+		o.selectors = append(o.selectors[len(o.selectors)/maxSelectors:], maps.Clone(r.Selector)) // A full list loses its first.
 	}
+	t.reserve = reserve{}
 	return o, second
 }
 
@@ -91,6 +122,7 @@ func (t *ownerTable) find(name string) *owner {
 
 // expire ends the reserves of the owners that have not asked lately.
 func (t *ownerTable) expire(now time.Time) {
+	t.reserve = reserve{}
 	if !t.isShared() || now.Before(t.due) {
 		return
 	}
@@ -120,48 +152,77 @@ func (t *ownerTable) nextChange() time.Time {
 	return t.due
 }
 
-// reserves reports whether a request must leave a free proxy to other owners. It may use the index, and so invalidate its last choice.
-func (t *ownerTable) reserves(p *member, r *request, now time.Time) bool {
-	others := len(t.active) - 1
-	if others < 1 || r.owner == nil || r.owner.open == 0 || p.candidate.MaxLeases-p.open.Len() > others*maxReserved {
-		return false
-	}
-	var checked []map[string]string
-	for _, o := range t.active {
-		isChecked := func(s map[string]string) bool { return maps.Equal(s, o.selector) }
-		if o == r.owner || o.open >= maxReserved || !p.node.Matches(o.selector) || slices.ContainsFunc(checked, isChecked) {
-			continue
-		}
-		checked = append(checked, o.selector)
-		if t.isScarce(p, o.selector, r, now) {
-			return true
-		}
-	}
-	return false
+// noteGrant counts a lease for its owner.
+func (t *ownerTable) noteGrant(o *owner) {
+	o.open++
+	t.reserve = reserve{}
 }
 
-// isScarce reports whether the free leases of the proxies like p with a selector are all reserved for others than the owner of a request.
-func (t *ownerTable) isScarce(p *member, selector map[string]string, r *request, now time.Time) bool {
-	q := index.Query[*member]{Selector: selector, Fallback: p.candidate.Fallback}
+// noteEnd is the inverse of noteGrant. o may be nil.
+func (t *ownerTable) noteEnd(o *owner) {
+	if o != nil {
+		o.open--
+	}
+	t.reserve = reserve{}
+	if t.withheld { // The free lease may let another proxy leave the reserve.
+		t.withheld = false
+		t.waiting.wakeRequests()
+	}
+}
+
+// reservedAgainst returns the sorted names of the free proxies that a request must leave to other owners. It invalidates the last choice of the index.
+func (t *ownerTable) reservedAgainst(r *request, fallback bool, now time.Time) []string {
+	key := reserveKey{r.owner, r.count(), fallback}
+	if t.reserve.key == key {
+		return t.reserve.names
+	}
+	var names []string
+	var checked []map[string]string
+	for _, o := range t.active {
+		if o == r.owner || o.open >= maxReserved {
+			continue
+		}
+		for _, selector := range o.selectors {
+			if indexOfSelector(checked, selector) < 0 {
+				checked = append(checked, selector)
+				names = append(names, t.scarce(selector, key, now)...)
+			}
+		}
+	}
+	slices.Sort(names)
+	t.reserve = reserve{key, slices.Compact(names)}
+	return t.reserve.names
+}
+
+// scarce returns the names of the free proxies with a selector, if the other owners need all their leases.
+func (t *ownerTable) scarce(selector map[string]string, against reserveKey, now time.Time) (names []string) {
+	q := index.Query[*member]{Selector: selector, Fallback: against.fallback}
 	counts := t.index.CensusFor(&q, now).Counts
-	capacity := (counts[index.None] + counts[index.AtCapacity]) * p.candidate.MaxLeases
+	q.Count = counts[index.None]
+	if q.Count == 0 || q.Count >= (len(t.active)-1)*maxReserved+against.count {
+		return nil
+	}
+	free, _ := t.index.Choose(&q, nil, now)
+	capacity, vacant := 0, 0
+	for _, p := range free {
+		capacity += p.candidate.MaxLeases
+		vacant += p.candidate.MaxLeases - p.open.Len()
+	}
+	capacity += capacity * counts[index.AtCapacity] / q.Count // an estimate, which spares a visit of the full ones
 	each := min(max(capacity/len(t.active)/reservedPart, 1), maxReserved)
 	reserved := 0
 	for _, o := range t.active {
-		if o != r.owner && p.node.Matches(o.selector) {
+		if o != against.owner && slices.ContainsFunc(free, o.wants) {
 			reserved += max(each-o.open, 0)
 		}
 	}
-	q.Count = counts[index.None]
-	if r.owner.open < each || reserved == 0 || q.Count == 0 || q.Count >= reserved+r.count() {
-		return false
+	if against.owner.open < each || reserved == 0 || vacant >= reserved+against.count {
+		return nil
 	}
-	free, _ := t.index.Choose(&q, nil, now)
-	vacant := 0
-	for _, other := range free {
-		vacant += other.candidate.MaxLeases - other.open.Len()
+	for _, p := range free {
+		names = append(names, p.candidate.Endpoint.FullName())
 	}
-	return vacant < reserved+r.count()
+	return names
 }
 
 // chooseForOwner is chooseAtLevel without the proxies that are suspended for the owner of the request, or reserved for others.
@@ -170,31 +231,51 @@ func (m *Memory) chooseForOwner(r *request, fallback bool, now time.Time) ([]*me
 	if len(avoided) == 0 && !m.owners.isShared() {
 		return m.chooseAtLevel(r, fallback, now)
 	}
-	narrowed := r.without(avoided...)
-	for reserved := 0; ; reserved++ {
-		chosen, refusal := m.chooseAtLevel(&narrowed, fallback, now)
-		if refusal != nil {
-			refusal.include(len(avoided), reserved, len(r.Exclude))
-			return nil, refusal
-		}
-		chosen = slices.Clone(chosen)
-		i := slices.IndexFunc(chosen, func(p *member) bool { return m.owners.reserves(p, r, now) })
-		if i < 0 {
-			return chosen, nil
-		}
-		m.notices.overShare(r.owner, now)
-		if r.Stay > 0 && m.members.ofSession(m.sessions.of(r)) == chosen[i] {
-			return nil, &NoMatch{Considered: 1, AtCapacity: 1}
-		}
-		narrowed = narrowed.without(chosen[i].candidate.Endpoint.FullName())
+	var reserved []string
+	if m.owners.isShared() && r.owner != nil && r.owner.open > 0 {
+		reserved = m.owners.reservedAgainst(r, fallback, now)
 	}
+	narrowed := r.without(avoided)
+	if len(reserved) > 0 && m.waitsForOwnProxy(&narrowed, reserved, fallback, now) {
+		m.withhold(r, now)
+		return nil, &NoMatch{Considered: 1, AtCapacity: 1}
+	}
+	narrowed = narrowed.without(reserved)
+	chosen, refusal := m.chooseAtLevel(&narrowed, fallback, now)
+	if refusal != nil && refusal.Excluded > 0 {
+		refusal.include(len(avoided), len(reserved), len(r.Exclude))
+		if len(reserved) > 0 {
+			m.withhold(r, now)
+		}
+	}
+	return chosen, refusal
+}
+
+// waitsForOwnProxy reports whether a session would get its proxy if that were not reserved. A reserve is no reason to move it.
+func (m *Memory) waitsForOwnProxy(r *request, reserved []string, fallback bool, now time.Time) bool {
+	if r.Stay <= 0 {
+		return false
+	}
+	own := m.members.ofSession(m.sessions.of(r))
+	if own == nil || !own.node.Among(reserved) {
+		return false
+	}
+	chosen, _ := m.chooseAtLevel(r, fallback, now)
+	return slices.Contains(chosen, own)
+}
+
+func (m *Memory) withhold(r *request, now time.Time) {
+	m.owners.withheld = true
+	m.notices.overShare(r.owner, now)
 }
 
 // without returns a copy of a request that excludes further proxies.
-func (r *request) without(names ...string) request {
+func (r *request) without(sorted []string) request {
 	narrowed := *r
-	if len(names) > 0 {
-		narrowed.Exclude = slices.Compact(slices.Sorted(slices.Values(slices.Concat(r.Exclude, names))))
+	if len(r.Exclude) == 0 {
+		narrowed.Exclude = sorted
+	} else if len(sorted) > 0 {
+		narrowed.Exclude = slices.Compact(slices.Sorted(slices.Values(slices.Concat(r.Exclude, sorted))))
 	}
 	return narrowed
 }

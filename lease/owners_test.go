@@ -108,11 +108,14 @@ func TestEachOwnerGetsSomeLeases(t *testing.T) {
 func TestAReserveMatchesTheSelectorOfItsOwner(t *testing.T) {
 	dutch := proxy("dutch", 4)
 	dutch.Attributes = map[string]string{"country": "nl"}
-	c := crawler{t, newMemory(t, lease.Config{}, append(fleetOf(8, 4), dutch)...)}
+	large := proxy("large", 4)
+	large.Attributes = map[string]string{"size": "large"}
+	c := crawler{t, newMemory(t, lease.Config{}, append(fleetOf(7, 4), dutch, large)...)}
 	inHolland := lease.Request{Owner: "blue", Selector: dutch.Attributes}
 	c.asks(inHolland)
-	if taken := len(c.takesAll(byRed)); taken != 35 {
-		t.Errorf("red has taken %d of 36 leases, want all but one", taken)
+	c.asks(lease.Request{Owner: "blue", Selector: map[string]string{"size": "large"}})
+	if taken := len(c.takesAll(byRed)); taken != 34 {
+		t.Errorf("red has taken %d of 36 leases, want all but one for each selector", taken)
 	}
 	c.gets(inHolland, "dutch")
 }
@@ -147,10 +150,25 @@ func TestFailuresCountForTheirOwner(t *testing.T) {
 			c.gets(byBlue, "a")
 			c.getsNone(byRed, suspended)
 		},
-		"one failure of another owner confirms them": func(c crawler) {
+		"a late success of their owner does not end them": func(c crawler) {
+			c.asks(byBlue)
+			old := c.gets(byRed, "a")
+			c.fails(byRed, "a", 3)
+			c.reports(old, lease.OK, "")
+			c.getsNone(byRed, suspended)
+			c.reports(c.gets(byBlue, "a"), lease.OK, "")
+			c.gets(byRed, "a")
+		},
+		"an earlier failure of another owner does not confirm them": func(c crawler) {
+			c.fails(byBlue, "a", 1)
+			c.fails(byRed, "a", 2)
+			c.getsNone(byRed, suspended)
+			c.gets(byBlue, "a")
+		},
+		"three failures of other owners confirm them": func(c crawler) {
 			c.asks(byBlue)
 			c.fails(byRed, "a", 3)
-			c.fails(byBlue, "a", 1)
+			c.fails(byBlue, "a", 3)
 			c.getsNone(lease.Request{Owner: "green"}, lease.NoMatch{Considered: 1, Unhealthy: 1, RetryAfter: 30 * time.Second})
 		},
 		"a waiting owner gets the proxy after the suspension": func(c crawler) {
@@ -163,6 +181,34 @@ func TestFailuresCountForTheirOwner(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { story(crawler{t, newMemory(t, lease.Config{}, proxy("a", 9))}) })
 		})
 	}
+}
+
+func TestAnOwnerWhoseProxiesFailGetsAFallbackProxy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		spare := proxy("spare", 9)
+		spare.Fallback = true
+		c := crawler{t, newMemory(t, lease.Config{}, proxy("a", 9), spare)}
+		c.asks(byBlue)
+		c.fails(byRed, "a", 3)
+		c.gets(byRed, "spare")
+		c.gets(byBlue, "a")
+	})
+}
+
+func TestAReserveDoesNotMoveASession(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dutch := proxy("a", 2)
+		dutch.Attributes = map[string]string{"country": "nl"}
+		m := newMemory(t, lease.Config{}, dutch)
+		c := crawler{t, m}
+		c.asks(lease.Request{Owner: "blue", Selector: dutch.Attributes})
+		login := lease.Request{Owner: "red", Session: "login", Stay: time.Minute}
+		first := c.gets(login, "a")
+		m.Set(proxy("b", 2))
+		c.getsNone(login, lease.NoMatch{Considered: 1, AtCapacity: 1})
+		c.releases(first)
+		c.gets(login, "a")
+	})
 }
 
 func TestLeasesCooldownsAndTheLogNameTheOwner(t *testing.T) {

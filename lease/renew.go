@@ -115,12 +115,7 @@ func (m *Memory) end(h *held, at time.Time, how string) {
 	m.fallbacks.end(h, at)
 	m.sessions.release(h)
 	m.requests.remove(h, &m.log)
-	if h.owner != nil {
-		h.owner.open--
-	}
-	if m.owners.isShared() && m.waiting.count > 0 { // The lease may let another proxy leave the reserve.
-		m.waiting.wakeRequests()
-	}
+	m.owners.noteEnd(h.owner)
 	m.log.end(h, at)
 	m.leases.end(h, at.Add(m.config.CooldownWindow))
 	m.touched.load(p)

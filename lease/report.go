@@ -138,7 +138,7 @@ func (m *Memory) applyReport(id string, public Report, now time.Time) (failed st
 // reportOnTarget applies any outcome but Failed. p is nil if the proxy is gone.
 func (m *Memory) reportOnTarget(p *member, t *slot, r report, now time.Time) {
 	if p != nil && r.Outcome != Unreachable {
-		m.failures.worked(p)
+		m.failures.worked(p, t.owner)
 	}
 	if r.Outcome == Unreachable && m.throttle.learnsFrom(p, t, r, nil) {
 		r.Outcome = RateLimited
@@ -224,9 +224,7 @@ func (m *Memory) presumeFallbackPage(h *held, now time.Time) {
 // p is nil if the proxy is gone.
 func (m *Memory) startCooldown(p *member, by *slot, r report, now time.Time) {
 	rule, last := m.rules.of(r.key), m.cooldowns.latest(p, by, r.key)
-	if left := m.cooldowns.early.left(last, now); left > 0 && r.RetryAfter == 0 && r.Detected { // The early trial has failed.
-		r.RetryAfter, r.Inferred = left, true
-	}
+	r = r.afterEarlyTrial(m.cooldowns.early.left(last, now))
 	w := window{report: r, by: by, rule: rule, silent: r.kind == noResponse, backoff: m.throttle.learnsFrom(p, by, r, last)}
 	if !w.backoff {
 		w.RetryAfter = rule.retryAfter(r.RetryAfter)
@@ -253,6 +251,14 @@ func (m *Memory) startCooldown(p *member, by *slot, r report, now time.Time) {
 	if by.vendor != nil && p != nil && p.candidate.Endpoint.Rotating {
 		m.sessions.exitRefused(by, r, rule, now)
 	}
+}
+
+// afterEarlyTrial returns a refusal with the rest of the wait that its trial has interrupted, if any.
+func (r report) afterEarlyTrial(left time.Duration) report {
+	if left > 0 && r.RetryAfter == 0 && r.Detected {
+		r.RetryAfter, r.Inferred = left, true
+	}
+	return r
 }
 
 // noteResult records a report if a [Chooser] will see it. p is nil if the proxy is gone.

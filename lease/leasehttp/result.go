@@ -28,7 +28,7 @@ func VerdictOf(resp *http.Response) Verdict {
 //
 // Call it within seconds after reading the body; what has not arrived by then is lost. The first report for a target, and one that
 // takes over twice as long as earlier ones, come too late for the comparisons. Such a report only starts a cooldown of a second, at most
-// once a minute. On a rotating proxy, and with [Config.Classify], each report counts as a ban.
+// once a minute, which may also move a session with a cookie. On a rotating proxy, and with [Config.Classify], each report counts as a ban.
 //
 // It does nothing for a response that was reported or judged a refusal before. The error says that the response did not come from a
 // [Transport], or that its Request was removed.

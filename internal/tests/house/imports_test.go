@@ -74,7 +74,7 @@ var house = rules{
 			"the sweeper compares what providers list with records that it is handed"},
 		{"./provider/monitor", "./secret ./provider" + tracing,
 			"the monitor runs the checks that providers offer"},
-		{"./discovery", "./internal/request/history/protocol ./internal/request/classify ./internal/request/history ./internal/request/route ./lease/leasehttp ./internal/network/hostheader ./listsource ./traffic ./auth ./secret ./proxy ./lease ./pool ./provider/monitor ./discovery/internal/wire ./discovery/internal/page ./internal/text/label ./internal/text/message ./internal/text/safejson go.opentelemetry.io/otel/propagation" + tracing,
+		{"./discovery", "./internal/panics ./internal/request/history/protocol ./internal/request/classify ./internal/request/history ./internal/request/route ./lease/leasehttp ./internal/network/hostheader ./listsource ./traffic ./auth ./secret ./proxy ./lease ./pool ./provider/monitor ./discovery/internal/wire ./discovery/internal/page ./internal/text/label ./internal/text/message ./internal/text/safejson go.opentelemetry.io/otel/propagation" + tracing,
 			"the HTTP API shows proxies, leases and check results; what the root or the sweeper knows it takes through small interfaces of its own"},
 		{"./nocloud", "./secret github.com/kdomanski/iso9660 github.com/go-crypt/crypt/algorithm/shacrypt",
 			"the seed builder is the same for every provider; it needs a disk image and a hash that crypt(3) knows"},
