@@ -66,12 +66,18 @@ func denyPatterns(line string) (patterns []string, ok bool) {
 	case isAddress:
 		return words, destination.IsPattern(words[0])
 	}
-	domain := strings.TrimPrefix(words[0], "*.")
-	if rule, isRule := strings.CutPrefix(words[0], "||"); isRule {
+	domain, ok := deniedDomain(words[0])
+	return []string{"*." + domain}, ok && len(words) == 1
+}
+
+// deniedDomain returns the domain of a plain entry or of an ad blocker's rule. Only a rule may name a whole top-level domain.
+func deniedDomain(word string) (domain string, ok bool) {
+	if rule, isRule := strings.CutPrefix(word, "||"); isRule {
 		domain = strings.TrimSuffix(rule, "^")
-		return []string{"*." + domain}, len(words) == 1 && !isNoHost(domain)
+		return domain, !isNoHost(domain)
 	}
-	return []string{"*." + domain}, len(words) == 1 && !isNoHost(domain) && strings.Contains(domain, ".")
+	domain = strings.TrimPrefix(word, "*.")
+	return domain, !isNoHost(domain) && strings.Contains(domain, ".")
 }
 
 func isNoHost(word string) bool { return !destination.IsName(word) || word[0] == '.' }

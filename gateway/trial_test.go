@@ -53,7 +53,7 @@ func (c crawler) crawl(n int) (pages, inspected int) {
 
 // guarded adds six proxies to a site that passes each ClientHello to a guard, and hangs up if that returns false.
 func (f *inspecting) guarded(guard func(proxy string, hello *tls.ClientHelloInfo) bool) {
-	for _, name := range strings.Split("abcdef", "") {
+	for name := range strings.SplitSeq("abcdef", "") {
 		f.proxy(name, func(w http.ResponseWriter, _ *http.Request) {
 			c, _, _ := http.NewResponseController(w).Hijack()
 			defer c.Close()
@@ -73,7 +73,7 @@ func (f *inspecting) guarded(guard func(proxy string, hello *tls.ClientHelloInfo
 
 // picky adds six proxies to a site that completes each handshake, and hangs up after a request unless it serves that.
 func (f *inspecting) picky(serves func(r *http.Request) bool) {
-	for _, name := range strings.Split("abcdef", "") {
+	for name := range strings.SplitSeq("abcdef", "") {
 		f.proxy(name, f.relayTo(func(w http.ResponseWriter, r *http.Request) {
 			if !serves(r) {
 				panic(http.ErrAbortHandler)

@@ -87,7 +87,7 @@ func (c *cooldown) start(w window, now time.Time) bool {
 	}
 	banned := now.Before(c.until) && c.outcome != Unreachable
 	c.neverServed = c.neverServed && w.Detected && w.RetryAfter == 0 // An explicit ban or a Retry-After holds whatever arrives later.
-	binding := (w.RetryAfter > limit.LongRetryAfter && !w.Inferred) || (banned && !c.inferred && c.retryAfter > limit.LongRetryAfter)
+	binding := c.isBinding(w, banned)
 	c.inferred = c.inferred && !binding
 	if c.covers(w, banned, now) {
 		return false
@@ -107,6 +107,11 @@ func (c *cooldown) start(w window, now time.Time) bool {
 	c.inferred = w.backoff && w.Inferred && !binding
 	c.neverServed = w.neverServed
 	return true
+}
+
+// isBinding reports whether a report, or the window that is running, has a long wait that must not be tested.
+func (c *cooldown) isBinding(w window, running bool) bool {
+	return (w.RetryAfter > limit.LongRetryAfter && !w.Inferred) || (running && !c.inferred && c.retryAfter > limit.LongRetryAfter)
 }
 
 // covers reports whether a report adds nothing to the windows so far, of which one may be running.

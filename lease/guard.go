@@ -14,7 +14,7 @@ type guardedPolicy struct {
 
 func (p guardedPolicy) Rank(s Standing) (rank Rank) {
 	defer p.guard.Recover(panics.Policy, "Rank", nil)
-	rank = Rank{A: math.MaxInt64, B: s.Used}
+	rank = Rank{A: math.MaxInt64, B: s.Used} //nolint:wastedassign // the result after a panic
 	return p.policy.Rank(s)
 }
 

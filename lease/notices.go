@@ -37,6 +37,6 @@ func (n *notices) add(level slog.Level, o *owner, now time.Time, text string, de
 	}
 	if key := (notice{o.name, text}); !n.logged[key] {
 		n.logged[key] = true
-		go n.log.LogAttrs(context.Background(), level, text, append([]slog.Attr{slog.String("client", o.name)}, details...)...)
+		go n.log.LogAttrs(context.Background(), level, text, append([]slog.Attr{slog.String("client", o.name)}, details...)...) //nolint:sloglint // each caller passes a literal
 	}
 }

@@ -139,7 +139,7 @@ type shortener struct {
 // ShortID returns the whole ID after a panic, which the provider accepts too.
 func (p shortener) ShortID(id string) (short string) {
 	defer p.guard.Recover(panics.Provider, "ShortID", nil)
-	short = id
+	short = id //nolint:wastedassign // the result after a panic
 	return p.inner.ShortID(id)
 }
 
@@ -160,6 +160,6 @@ type delayer struct {
 // Delays returns the defaults after a panic. With zero delays, a stale "not found" would leak an instance.
 func (p delayer) Delays() (d provider.Delays) {
 	defer p.guard.Recover(panics.Provider, "Delays", nil)
-	d = provider.DefaultDelays()
+	d = provider.DefaultDelays() //nolint:wastedassign // the result after a panic
 	return p.inner.Delays()
 }

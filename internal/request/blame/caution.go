@@ -19,15 +19,20 @@ func (s *site) nearsBan(r *refusal) bool {
 	if s.confirmed == 0 || s.interval == 0 || r.NeverServed || slices.Contains(s.caution.tolerated, r.Kind) || !s.limitsWith(r.Kind) {
 		return false
 	}
-	strikes := 0
-	ofURL := s.badURLs || r.repeated
+	strikes, cleared := r.strikes()
+	ofURL := (s.badURLs || r.repeated) && !cleared
+	return !ofURL && strikes > 1 && strikes < banStrikes && s.mayBeAtLimit(r, strikes)
+}
+
+// strikes counts the refusals like r that a site may remember of its address, and reports whether any of them was cleared.
+func (r *refusal) strikes() (n int, cleared bool) {
 	for _, earlier := range r.address.refusals {
 		if earlier.Kind == r.Kind && r.at.Sub(earlier.at) < banMemory {
-			strikes++
-			ofURL = ofURL && !earlier.cleared
+			n++
+			cleared = cleared || earlier.cleared
 		}
 	}
-	return !ofURL && strikes > 1 && strikes < banStrikes && s.mayBeAtLimit(r, strikes)
+	return n, cleared
 }
 
 // mayBeAtLimit reports whether the refusals of an address, its strikes, deserve caution. If random errors have caused the first slowdown of a

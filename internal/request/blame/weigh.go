@@ -212,6 +212,18 @@ func (v *Visit) noteRefusal(r *refusal, a Answer, now time.Time) (verdict Verdic
 		return verdict
 	}
 	excused := now.Before(s.excused) || now.Before(v.who.excused)
+	verdict.Confirmed = v.confirmOrCompare(r, a, excused)
+	if v.h.hosts.get(v.host^v.target.id, now) && !excused && !v.needsFallback(a) {
+		v.beginHoldIfDue(now)
+	}
+	h, _ := v.holding()
+	verdict.Held = h != nil
+	return verdict
+}
+
+// confirmOrCompare returns the refusals that r confirms. One whose cause is known, or that nears a ban, needs no comparison.
+func (v *Visit) confirmOrCompare(r *refusal, a Answer, excused bool) []Refusal {
+	s := v.site
 	stated := !excused && !a.Pacing.Fixed && v.isStated(r) // under a fixed pace, Judge reports it
 	if stated {
 		s.asked = max(s.asked, r.RetryAfter)
@@ -221,16 +233,9 @@ func (v *Visit) noteRefusal(r *refusal, a Answer, now time.Time) (verdict Verdic
 	s.caution.slowed = s.caution.slowed || cautious
 	if known || cautious {
 		r.unproven = a.Number[ofSite] <= s.confirmed && s.unprovenFrom > 0 && !s.slowdownHelped
-		verdict.Confirmed = s.confirm([]*refusal{r})
-	} else {
-		verdict.Confirmed = s.compare(r, v.who)
+		return s.confirm([]*refusal{r})
 	}
-	if v.h.hosts.get(v.host^v.target.id, now) && !excused && !v.needsFallback(a) {
-		v.beginHoldIfDue(now)
-	}
-	h, _ := v.holding()
-	verdict.Held = h != nil
-	return verdict
+	return s.compare(r, v.who)
 }
 
 // isStated reports whether a 429 names a spent quota that is likely to be that of its address, so that it needs no comparison. Limiters with

@@ -57,13 +57,13 @@ func (s *signedLinks) note(target, signature, proxy string, kind classify.Kind) 
 
 // signatureOf returns a digest of the parameters that sign a URL, judging by the names that CDNs and nginx use. It is "" if there are none.
 func signatureOf(u *url.URL) string {
-	var signature string
+	var signature strings.Builder
 	for parameter := range strings.SplitSeq(u.RawQuery, "&") {
 		name, _, _ := strings.Cut(parameter, "=")
 		switch strings.ToLower(name) {
 		case "token", "__token__", "hdnts", "hdntl", "hdnea", "sig", "signature", "hmac", "hash", "md5", "verify", "x-amz-signature", "x-goog-signature":
-			signature += parameter
+			signature.WriteString(parameter)
 		}
 	}
-	return history.Digest(signature)
+	return history.Digest(signature.String())
 }

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -55,7 +56,7 @@ func TestBrowserAtALimit(t *testing.T) {
 		}
 		c.failed = map[string]string{"passthrough": "0", "inspected": `\d+`}[name] // under inspection, a 429 that reaches the browser counts
 		c.home = t.TempDir()
-		c.env = append(env[:len(env):len(env)], "HOME="+c.home, "TMPDIR="+c.home)
+		c.env = append(slices.Clip(env), "HOME="+c.home, "TMPDIR="+c.home)
 		c.job = c.startWhenReady(len(exits), append(flags, "--gateway-ask-login"), command...)
 		crawls[name] = c
 	}

@@ -111,8 +111,8 @@ func (s *site) drop(a *address) {
 // count updates paced and rate after a change of an address.
 func (s *site) count(a *address) {
 	if a.rate > 0 {
-		s.paced = s.paced - 1
-		s.rate = s.rate - a.rate
+		s.paced--
+		s.rate -= a.rate
 		a.rate = 0
 	}
 	if s.paced == 0 {
