@@ -50,6 +50,7 @@ type Visit struct {
 	who        *caller   // what the site has answered its caller
 	begun      bool      // it has had an attempt
 	heldAt     time.Time // since when it waits for the quota of its caller
+	turnOf     *hold     // whose turn it has last taken, or nil
 	checks     *hold     // for which it sends a canary request, or nil
 }
 
@@ -126,6 +127,9 @@ func (v *Visit) Hold() Wait {
 	}
 	refused := slices.ContainsFunc(h.suspected(), func(r *refusal) bool { return r.url == v.url })
 	wait := h.hold.turn(refused, now)
+	if wait == 0 {
+		v.turnOf = h.hold
+	}
 	return Wait{For: wait, Asked: max(h.hold.asked.Sub(now), 0), Crowding: h.hold.crowding}
 }
 

@@ -205,7 +205,7 @@ func (v *Visit) noteRefusal(r *refusal, a Answer, now time.Time) (verdict Verdic
 	s := v.site
 	if h, l := v.passed(a); h != nil {
 		verdict = v.notePassed(h, l, a, now)
-		verdict.Final = h.hold.isTested(now)
+		verdict.Final = h.hold.isTested(now) && v.turnOf == h.hold // others were waiting for a proxy when it began
 		if verdict.Final {
 			r.retries = maxRetries
 		}
