@@ -104,14 +104,14 @@ func (c *cooldown) start(w window, now time.Time) bool {
 	}
 	c.begin(w.by.id, w.Outcome, w.RetryAfter, now)
 	c.backoff, c.silent = w.backoff, w.silent
-	c.inferred = w.backoff && w.Inferred && !binding
+	c.inferred = w.backoff && w.inferred && !binding
 	c.neverServed = w.neverServed
 	return true
 }
 
 // isBinding reports whether a report, or the window that is running, has a long wait that must not be tested.
 func (c *cooldown) isBinding(w window, running bool) bool {
-	return (w.RetryAfter > limit.LongRetryAfter && !w.Inferred) || (running && !c.inferred && c.retryAfter > limit.LongRetryAfter)
+	return (w.RetryAfter > limit.LongRetryAfter && !w.inferred) || (running && !c.inferred && c.retryAfter > limit.LongRetryAfter)
 }
 
 // covers reports whether a report adds nothing to the windows so far, of which one may be running.

@@ -89,7 +89,7 @@ func (t *cooldownTable) latest(p *member, by *slot, target targetKey) (last *coo
 // start applies the report of a lease to a cooldown.
 func (t *cooldownTable) start(c *cooldown, w window, now time.Time) {
 	wasOpen := c.opened
-	if w.Inferred && now.Before(c.until) && t.early.left(c, now) > 0 { // Its request was under way with the one that has begun the window.
+	if w.inferred && now.Before(c.until) && t.early.left(c, now) > 0 { // Its request was under way with the one that has begun the window.
 		return
 	}
 	changed := c.start(w, now)

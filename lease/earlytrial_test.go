@@ -5,12 +5,18 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/request/history/shared"
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// asksToWait is the report of a Retry-After of ten minutes.
-func asksToWait(inferred bool) lease.Report {
-	return lease.Report{Outcome: lease.RateLimited, RetryAfter: 10 * time.Minute, Detected: true, Confirmed: true, Inferred: inferred}
+// isAskedToWait reports a Retry-After of ten minutes.
+func (p pacer) isAskedToWait(l lease.Lease, inferred bool) {
+	ctx := p.Context()
+	if inferred {
+		ctx = shared.Inferred(ctx)
+	}
+	p.failsWith(nil, p.m.Report(ctx, l.ID, lease.Report{Outcome: lease.RateLimited, RetryAfter: 10 * time.Minute, Detected: true, Confirmed: true}))
+	p.releases(l)
 }
 
 // withLongBackoffs runs a test in which the proxies a and b have just got that Retry-After. restart replaces the store.
@@ -25,8 +31,8 @@ func withLongBackoffs(t *testing.T, name string, inferred bool, test func(p *pac
 			}
 			restart()
 			first, second := p.gets(forShop, "a"), p.gets(lease.Request{Target: "shop", Session: "s"}, "b")
-			p.tells(first, asksToWait(inferred))
-			p.tells(second, asksToWait(inferred))
+			p.isAskedToWait(first, inferred)
+			p.isAskedToWait(second, inferred)
 			test(p, restart)
 		})
 	})
@@ -42,7 +48,7 @@ func (p pacer) hasCooldowns(want int) {
 func TestEarlyTrials(t *testing.T) {
 	page := lease.Report{Outcome: lease.OK}
 	withLongBackoffs(t, "come at growing intervals, and a page ends all backoffs", true, func(p *pacer, _ func()) {
-		p.tells(p.getsAfter(4*time.Second, forShop, "a"), asksToWait(true))
+		p.isAskedToWait(p.getsAfter(4*time.Second, forShop, "a"), true)
 		p.tells(p.getsAfter(8*time.Second, forShop, "a"), lease.Report{Outcome: lease.RateLimited, Detected: true})
 		p.tells(p.getsAfter(16*time.Second, forShop, "a"), page)
 		p.hasCooldowns(0)

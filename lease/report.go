@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/request/history/shared"
 	"github.com/proxyfleet/fleet/lease/internal/pace"
 )
 
@@ -47,6 +48,8 @@ type report struct {
 	kind reportKind
 	key  targetKey
 	sent time.Time // when its request was allowed
+
+	inferred bool // its RetryAfter may not hold for other URLs; see shared.Inferred
 }
 
 // decodeReport is the only code that knows how the fields of a valid [Report] spell each kind.
@@ -85,10 +88,11 @@ func (m *Memory) Report(ctx context.Context, id string, r Report) error {
 	if err := m.sync(ctx, maxBacklog); err != nil {
 		return err
 	}
+	inferred := r.RetryAfter > 0 && shared.IsInferred(ctx)
 	var failed, served string
 	var err error
 	transient := m.withLease(id, func(now time.Time) {
-		failed, err = m.applyReport(id, r, now)
+		failed, err = m.applyReport(id, r, inferred, now)
 		served = m.servedProxy(id, r, now)
 	})
 	if served != "" {
@@ -104,7 +108,7 @@ func (m *Memory) Report(ctx context.Context, id string, r Report) error {
 }
 
 // applyReport applies a report, and returns the key to call Config.Failed with, if any.
-func (m *Memory) applyReport(id string, public Report, now time.Time) (failed string, err error) {
+func (m *Memory) applyReport(id string, public Report, inferred bool, now time.Time) (failed string, err error) {
 	t := m.leases.find(id)
 	switch {
 	case m.logFailed:
@@ -115,6 +119,7 @@ func (m *Memory) applyReport(id string, public Report, now time.Time) (failed st
 	t.reported = true
 	key := cmp.Or(m.rules.keyOf(public.Target, public.Part), t.target)
 	r := decodeReport(public, key, t.sent(public.Took, m.config.CooldownWindow, now))
+	r.inferred = inferred
 	m.demand.reported(r)
 	p := m.members.ofLease(t)
 	m.noteResult(p, r, now)
@@ -256,7 +261,7 @@ func (m *Memory) startCooldown(p *member, by *slot, r report, now time.Time) {
 // afterEarlyTrial returns a refusal with the rest of the wait that its trial has interrupted, if any.
 func (r report) afterEarlyTrial(left time.Duration) report {
 	if left > 0 && r.RetryAfter == 0 && r.Detected {
-		r.RetryAfter, r.Inferred = left, true
+		r.RetryAfter, r.inferred = left, true
 	}
 	return r
 }

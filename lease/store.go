@@ -223,10 +223,6 @@ type Report struct {
 	// Confirmed marks a Detected refusal that the client has shown not to be chance. Such a client also holds back its own requests
 	// during an outage. [Memory] weighs other refusals itself before they change the pace. A store may ignore it. Defaults to false.
 	Confirmed bool
-	// Inferred marks the RetryAfter of a Detected refusal as named for one URL, so that it may not hold for others. [Memory] then ends
-	// one such backoff of the target early, at growing intervals, and a success ends all of them. A store may ignore it, and remote
-	// ones do. Defaults to false.
-	Inferred bool
 	// Quota is what the response says about the target's quota, for [OK]. [Memory] keeps the proxy within it, unless the target has
 	// [PaceFixed]. With [RateLimited] it is the limit that has refused the request: if that is spent and has a Reset, it explains the
 	// refusal, and the pace stays as it is. A store may ignore it. Defaults to none.

@@ -59,5 +59,5 @@ func noticeOf(n protocol.Notice) notice {
 	if n.Report == nil {
 		return notice{leaseID: n.Lease, release: true}
 	}
-	return notice{leaseID: n.Lease, report: sentReport(n.Report.Decode())}
+	return notice{leaseID: n.Lease, report: sentReport(lease.Report(*n.Report))}
 }

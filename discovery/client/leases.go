@@ -184,7 +184,7 @@ func (c *Client) Report(ctx context.Context, id string, r lease.Report) error {
 	if id == "" {
 		return lease.ErrUnknown
 	}
-	return c.notifyOrDefer(ctx, protocol.Notice{Lease: id, Report: protocol.EncodeReport(r)})
+	return c.notifyOrDefer(ctx, protocol.Notice{Lease: id, Report: (*protocol.Report)(&r)})
 }
 
 func sentReport(r lease.Report) wire.ReportRequest {

@@ -28,7 +28,6 @@ func worthReporting(confirmed []blame.Refusal) (all []blame.Refusal) {
 // for the cooldown of a fixed pace.
 func reportOf(refusal blame.Refusal, target string) lease.Report {
 	report := lease.Report{Outcome: lease.Unreachable, Target: target, Part: refusal.Part, RetryAfter: refusal.RetryAfter, Detected: true, Confirmed: true}
-	report.Inferred = refusal.Inferred && refusal.RetryAfter > 0
 	switch e := refusal.Kind; {
 	case e == classify.Limited:
 		report.Outcome = lease.RateLimited

@@ -134,7 +134,7 @@ func (s *Server) notify(ctx context.Context, v *local, n protocol.Notice) error 
 	if n.Report == nil {
 		return s.client.store.Release(ctx, n.Lease)
 	}
-	report := n.Report.Decode()
+	report := lease.Report(*n.Report)
 	if v != nil {
 		report = v.Complete(report)
 	} else {

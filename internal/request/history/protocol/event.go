@@ -199,18 +199,6 @@ type Report struct {
 	Part       string        `json:"Part,omitzero"`
 }
 
-// EncodeReport leaves out Inferred, which only the history in the store's process sets.
-func EncodeReport(r lease.Report) *Report {
-	return &Report{r.Outcome, r.Target, r.RetryAfter, r.Detected, r.Took, r.Confirmed, r.Quota, r.Part}
-}
-
-// Decode is the inverse of [EncodeReport].
-func (r *Report) Decode() lease.Report {
-	return lease.Report{
-		Outcome: r.Outcome, Target: r.Target, RetryAfter: r.RetryAfter, Detected: r.Detected, Took: r.Took, Confirmed: r.Confirmed, Quota: r.Quota, Part: r.Part,
-	}
-}
-
 func isPossible(q lease.Quota) bool {
 	return 0 <= q.Remaining && q.Remaining <= q.Limit && q.Reset >= 0
 }
