@@ -331,7 +331,7 @@ func (m *Memory) open(p *member, r *request, now time.Time) *held {
 	m.grants++
 	m.uses++
 	p.granted = m.grants
-	p.used = m.uses
+	p.noteUse(r.key, m.uses)
 	p.drawn = false
 	if !p.Demoted() {
 		m.lastGrantedRank = Rank(p.node.Rank)

@@ -43,13 +43,14 @@ type member struct {
 	inline    [2]*held // initial storage of open
 	exits     [exitKinds]exitLink
 
-	granted uint64
-	used    uint64
-	ended   time.Time
-	worked  time.Time // see Load.Worked
-	front   Rank
-	random  float64
-	node    index.Node[*member]
+	granted     uint64
+	used        uint64
+	usedForPage uint64 // like used, but without the leases for assets
+	ended       time.Time
+	worked      time.Time // see Load.Worked
+	front       Rank
+	random      float64
+	node        index.Node[*member]
 
 	// A grant does not read these. They come last, because cache misses dominate in a large fleet.
 	closedIn    *closureList               // nil unless it is closed for some countries
@@ -75,6 +76,25 @@ func newOrder(policy Policy, id int, guard *panics.Guard) *order {
 		o.Last = (*member).failsFor
 	}
 	return o
+}
+
+// newPageOrder is like newOrder for a rotation that disregards assets. They would otherwise make that of the pages uneven, and the
+// scattered refusals of a limit would then look like chance.
+func newPageOrder(rotation Policy, id int) *order {
+	return &order{ID: id, Last: (*member).lagsFor, Rank: func(p *member, _ index.Rank) index.Rank {
+		if p.Demoted() {
+			return index.Rank{A: math.MaxUint64, B: p.used}
+		}
+		return index.Rank(rotation.Rank(Standing{Candidate: p.candidate, Active: p.open.Len(), Used: p.usedForPage}))
+	}}
+}
+
+// noteUse records the grant or the end of a lease for a target. uses is as in Standing.Used.
+func (p *member) noteUse(target targetKey, uses uint64) {
+	p.used = uses
+	if !target.isOfAssets() {
+		p.usedForPage = uses
+	}
 }
 
 // rerank updates the rank under the store's policy. The inputs of random policies change only with its leases or its penalty.

@@ -106,7 +106,7 @@ func (m *Memory) end(h *held, at time.Time, how string) {
 		h.lasted = uint32(min(at.Sub(sent), time.Minute).Milliseconds())
 	}
 	p.ended = at
-	p.used = m.uses
+	p.noteUse(h.target, m.uses)
 	p.drawn = false
 	if !h.idle {
 		p.worked = at

@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/limit"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 )
@@ -48,5 +49,30 @@ func TestRandomStart(t *testing.T) {
 				t.Errorf("%s: the stores begin at %d proxies, want %d", name, len(starts), test.starts)
 			}
 		})
+	}
+}
+
+func TestAssetsDoNotDisturbTheRotationOfPages(t *testing.T) {
+	c := crawler{t, newMemory(t, lease.Config{}, fleetOf(6, 5)...)}
+	uses := map[string]map[string]int{"": {}, limit.AssetPart: {}}
+	use := func(part string) {
+		g, err := c.store.Acquire(t.Context(), lease.Request{Target: "shop", Part: part, Spread: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		uses[part][g.Leases[0].Proxy.Name]++
+		c.releases(g.Leases[0])
+	}
+	for range 60 {
+		use("")
+		for range 5 {
+			use(limit.AssetPart)
+		}
+	}
+	for _, p := range fleetOf(6, 5) {
+		name := p.Endpoint.Name
+		if pages, assets := uses[""][name], uses[limit.AssetPart][name]; pages != 10 || assets < 30 {
+			t.Errorf("%s has got %d of 60 pages and %d of 300 assets", name, pages, assets)
+		}
 	}
 }

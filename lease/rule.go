@@ -181,6 +181,7 @@ type ruleSet struct {
 	policy       Policy        // that of the configuration, guarded
 	unmatched    *rule         // for targets without a rule
 	spread       *order        // for Request.Spread; nil if the configuration names a policy
+	assetSpread  *order        // likewise, for assets
 	chooserOrder *order        // nil unless the policy of the configuration is a Chooser
 	escalation   escalation    // of the policy of the configuration
 	selects      *atomic.Bool  // any rule has a selector
@@ -196,8 +197,10 @@ func newRuleSet(c *Config, given Config) ruleSet {
 	s.policy = guardedPolicy{c.Policy, s.guard}
 	s.unmatched = s.newRule(Rule{})
 	if given.Policy == nil {
-		s.spread = newOrder(c.rotation(), -1, s.guard) // Rules number their orders from 0.
-		s.spread.Last = (*member).lagsFor
+		rotation := c.rotation()
+		s.spread = newPageOrder(rotation, -1) // Rules number their orders from 0.
+		s.assetSpread = newOrder(rotation, -2, s.guard)
+		s.assetSpread.Last = (*member).lagsFor
 	}
 	s.escalation = newEscalation(c.Policy, -1, s.guard)
 	if _, ok := c.Policy.(Chooser); ok {
@@ -329,6 +332,9 @@ func (s *ruleSet) orderFor(r *request) *order {
 	o := cmp.Or(s.escalatedOrder(r), s.of(r.key).order)
 	if o == nil && r.Spread {
 		o = s.spread
+		if r.key.isOfAssets() {
+			o = s.assetSpread
+		}
 	}
 	return cmp.Or(o, s.chooserOrder)
 }

@@ -29,6 +29,12 @@ func (k targetKey) name() string { return limit.Whole(string(k)) }
 // whole returns the key of the target that k may be a part of.
 func (k targetKey) whole() targetKey { return targetKey(k.name()) }
 
+// isOfAssets reports whether the key is that of a target's assets.
+func (k targetKey) isOfAssets() bool {
+	_, part := limit.Split(string(k))
+	return strings.HasPrefix(part, limit.AssetPart)
+}
+
 // forFallbacks returns the key under which fallback proxies learn their pace, which the refusals of regular ones must not slow.
 func (k targetKey) forFallbacks() targetKey { return k + fallbackMark }
 
