@@ -86,6 +86,7 @@ func TestRealSite(t *testing.T) {
 			url := site(fmt.Sprintf("root %s; access_log %s brief; %s", manual, m.log, limit.directives),
 				"limit_req_zone $binary_remote_addr zone=address:1m rate="+limit.rate+";",
 				"log_format brief '$remote_addr $server_protocol $status $request_uri';")
+			m.http2 = client == "curl"
 			m.home = t.TempDir()
 			m.env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + m.home, "TMPDIR=" + m.home, trust}
 			m.job = m.startWhenReady(len(exits), nil, command(url)...)
@@ -103,6 +104,7 @@ type mirror struct {
 	job          *job
 	files, exits []string
 	log          string // the path of nginx's
+	http2        bool   // the client speaks it
 }
 
 func (m mirror) check(t *testing.T) {
@@ -117,8 +119,8 @@ func (m mirror) check(t *testing.T) {
 	if 100*arrived < 97*len(m.files) {
 		t.Errorf("only %d of %d files have arrived", arrived, len(m.files))
 	}
-	if logged.http2 == 0 {
-		t.Error("no request has used HTTP/2")
+	if (logged.http2 > 0) != m.http2 {
+		t.Errorf("%d requests have used HTTP/2, and the site must see the client's version", logged.http2)
 	}
 
 	row := regexp.MustCompile(`(?m)^` + world.Host(0) + ` +(\d+ +\d+ +\d+) `).FindStringSubmatch(said)
