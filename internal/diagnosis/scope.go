@@ -277,7 +277,8 @@ func (s *scope) evidence(now time.Time) (e Scope) {
 	return e
 }
 
-// outdone reports whether two addresses have had far more pages than any of some others, since all of those are in the sample.
+// outdone reports whether a third of the addresses have had far more pages than any of some others, since all of those are in the sample.
+// A few get ahead under a common limit too, because their learned paces differ.
 func (s *scope) outdone(others map[*address]bool, now time.Time) bool {
 	var since time.Time
 	for a := range others {
@@ -294,7 +295,7 @@ func (s *scope) outdone(others map[*address]bool, now time.Time) bool {
 			ahead++
 		}
 	}
-	return ahead >= 2
+	return ahead >= max(2, len(s.addresses)/3)
 }
 
 // The thresholds below rather leave the question open than answer it wrongly. TestScopeOfLimits holds them against random sites.
