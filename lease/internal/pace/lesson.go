@@ -132,12 +132,12 @@ func (t *Table) Hasten(target string, gap time.Duration) {
 }
 
 // Tolerate takes the news that a target does not ban for refusals. Some were reported only for fear of that, so the addresses leave
-// their paces behind. A limit then costs each of them a refusal.
+// their paces behind. A limit then costs each of them a refusal, so a site that answers those with long blocks keeps its paces.
 //
 // TestStalls/noisy-limit of internal/tests/yield fails without this.
 func (t *Table) Tolerate(target string, now time.Time) {
 	s := t.sites[target]
-	if s == nil || !s.isLimiting {
+	if s == nil || !s.isLimiting || s.usualBlock > 0 {
 		return
 	}
 	s.tolerant = true
