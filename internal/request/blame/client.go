@@ -9,22 +9,22 @@ const timeoutJitter = 10
 
 // client is what a client has got from all targets.
 type client struct {
-	site           digest    // the id of the site of its last page
-	served, before time.Time // the times of that, and of the last page of another site
+	target         digest    // the id of the target of its last page
+	served, before time.Time // the times of that, and of the last page of another target
 
 	timeout time.Duration // after which it has last given up
 	steady  bool          // it has done so after about the same time before
 }
 
-func (c *client) serve(site digest, now time.Time) {
-	if c.site != site {
-		c.site, c.before = site, c.served
+func (c *client) serve(target digest, now time.Time) {
+	if c.target != target {
+		c.target, c.before = target, c.served
 	}
 	c.served = now
 }
 
-func (c *client) servedBesides(site digest) time.Time {
-	if c.site == site {
+func (c *client) servedBesides(target digest) time.Time {
+	if c.target == target {
 		return c.before
 	}
 	return c.served

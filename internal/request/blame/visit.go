@@ -120,7 +120,7 @@ func (v *Visit) Hold() Wait {
 	if h == nil {
 		return v.quotaWait(now)
 	}
-	lastElsewhere := fetch(&v.h.clients, v.client, now).servedBesides(v.site.id)
+	lastElsewhere := fetch(&v.h.clients, v.client, now).servedBesides(v.target.id)
 	h.hold.noteCrowding(h.suspected(), now.Sub(lastElsewhere))
 	if h.returned(v.url) != nil && !now.Before(h.hold.asked) {
 		return Wait{}

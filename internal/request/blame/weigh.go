@@ -109,7 +109,7 @@ func (v *Visit) notePage(a Answer, now time.Time) []Refusal {
 		at.usual = smoothed(at.usual, a.Took)
 	}
 	v.h.hosts.put(v.host^v.target.id, true, now)
-	fetch(&v.h.clients, v.client, now).serve(s.id, now)
+	fetch(&v.h.clients, v.client, now).serve(v.target.id, now)
 	if a.Rotating { // it has no number, and confirms nothing. But it may be the only proxy that is left to end a hold.
 		if h, l := v.holding(); h != nil && now.Add(-a.Took).After(h.hold.started) {
 			v.reopen(h, l)
