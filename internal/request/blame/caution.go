@@ -63,7 +63,9 @@ func (c *caution) notePage(a *address, now time.Time) (needless bool) {
 		return false
 	}
 	strike := func(r *refusal) bool { return r.Kind == last.Kind && r.cleared && now.Sub(r.at) < banMemory }
-	if sampleOf(a.refusals, ofAddress, strike).Refusals <= banStrikes || wasBlocked(a) {
+	strikes := sampleOf(a.refusals, ofAddress, strike)
+	dense := strikes.Attempts < othersPerRefusal*strikes.Refusals // those of a limit, which has earned its slowdowns
+	if strikes.Refusals <= banStrikes || dense || wasBlocked(a) {
 		return false
 	}
 	c.tolerated = append(c.tolerated, last.Kind)
