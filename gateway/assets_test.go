@@ -35,6 +35,9 @@ func (a assets) crawl(t *testing.T) (total traffic.Counts, waited time.Duration)
 				}
 			}))
 		}
+		if a.count > 0 { // Until its type is known, an asset takes a turn among the pages.
+			f.ask("", "GET http://shop.test"+fmt.Sprintf(a.path, 1000), a.header...)
+		}
 		for page := range 40 {
 			f.ask("", fmt.Sprint(get, "p/", page))
 			for i := range a.count {
@@ -54,7 +57,7 @@ func TestAssetsNeitherWaitForThePaceOfPagesNorHideIt(t *testing.T) {
 		"by type":           {10, "/a/%d", "image/webp", nil},
 		"by extension":      {10, "/%d.css", "", nil},
 	} {
-		if got, waited := a.crawl(t); waited > 0 || got.Assets != 400 || got.Pages() < alone.Pages()-1 {
+		if got, waited := a.crawl(t); waited > 0 || got.Assets != 401 || got.Pages() < alone.Pages()-1 {
 			t.Errorf("%s: %d assets have waited %v; got %d pages, and %d without assets", name, got.Assets, waited, got.Pages(), alone.Pages())
 		}
 	}

@@ -18,7 +18,7 @@ import (
 )
 
 var (
-	browserProxies = flag.Int("browser-proxies", 2, "the proxies of TestBrowserAtALimit")
+	browserProxies = flag.Int("browser-proxies", 4, "the proxies of TestBrowserAtALimit")
 	browserRate    = flag.Int("browser-rate", 6, "the documents that its site allows an address in a minute")
 	browserTime    = flag.Duration("browser-time", 270*time.Second, "the time in which that site allows all pages of the test")
 )
