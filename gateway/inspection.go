@@ -45,7 +45,7 @@ func (in *inspection) Unfit(reason string, lasting bool) {
 	}
 }
 
-// Ignored implements [route.Inspection]. The exemption is only a trial, so nobody is told of it yet.
+// Ignored implements [route.Inspection]. The exemption is only a trial, so the gateway does not report it yet.
 func (in *inspection) Ignored(attempt route.Ignored) {
 	begun := in.exemptions.trials.noteIgnored(in.pairing, attempt)
 	if begun {

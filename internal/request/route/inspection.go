@@ -20,9 +20,9 @@ const (
 type Inspection interface {
 	// Unfit is told why it does. lasting reports whether the cause is known to stay.
 	Unfit(reason string, lasting bool)
-	// Ignored is told of an attempt that the site has ended or ignored, after the proxy had opened a tunnel.
+	// Ignored takes an attempt that the site has ended or ignored, after the proxy had opened a tunnel.
 	Ignored(Ignored)
-	// Answered is told of each response. It is not telling if bot protections grant it any client, as they do robots.txt.
+	// Answered takes each response. telling is false for one that bot protections give to any client, such as robots.txt.
 	Answered(telling bool)
 }
 

@@ -59,7 +59,9 @@ func (p *pageLoads) visit(target string) *visitedTarget {
 func (p *pageLoads) name(target string) {
 	*p.visit(target) = visitedTarget{name: target, known: true}
 	p.site = target
-	p.loading, p.named, p.takesTurns = true, true, true
+	p.loading = true
+	p.named = true
+	p.takesTurns = true
 }
 
 // noteResponse takes an answer that the gateway has seen, and that is no asset. A document or a refusal is no part of another page.

@@ -14,7 +14,7 @@ import (
 const longStall = 2 * time.Minute
 
 // TestFair gives the fleet and its two opponents the same list of pages of each drawn site. Lost pages are queued again, and the time
-// until 99 % have arrived counts. Unlike in TestDrawn, nobody gains by dropping the pages that a site limits.
+// until 99 % have arrived counts. Unlike in TestDrawn, no crawler gains by dropping the pages that a site limits.
 func TestFair(t *testing.T) {
 	testenv.LongSimulation(t)
 	economize(t)
