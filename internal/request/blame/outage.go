@@ -185,7 +185,7 @@ func (v *Visit) planTest(h *hold, a Answer, now time.Time) {
 	case !h.tested.IsZero():
 	case s.waitHelped:
 		h.tested = h.started.Add(HopelessAfter)
-	case s.badURLs && !s.hasLimit(): // a burst at a limit refuses URLs at several addresses too
+	case s.badURLs && !s.slowdownHelped: // a burst at a limit refuses URLs at several addresses too
 		h.tested = h.started
 	default:
 		h.tested = h.started.Add(minPause)
