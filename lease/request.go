@@ -87,7 +87,9 @@ type grantedRequest struct {
 func (t requestTable) add(a *grantedRequest) {
 	a.Selector = maps.Clone(a.Selector)                                           // The caller may change its map.
 	a.Exclude, a.Spread, a.Stay, a.Fallback, a.Follows = nil, false, 0, false, "" // These matter only until the grant.
-	a.Client, a.Owner, a.Attempt = "", "", 0
+	a.Client = ""
+	a.Owner = ""
+	a.Attempt = 0
 	t[a.ID] = a
 	for _, h := range a.leases {
 		h.request = a

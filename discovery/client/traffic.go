@@ -52,7 +52,10 @@ func withoutDetails(b traffic.Batch) traffic.Batch {
 	b.Entries, b.Observations = slices.Clone(b.Entries), slices.Clone(b.Observations)
 	for i := range b.Entries {
 		c := &b.Entries[i].Counts
-		c.Assets, c.Reported, c.FailedAtSite, c.FailedAtProxy = 0, 0, 0, 0
+		c.Assets = 0
+		c.Reported = 0
+		c.FailedAtSite = 0
+		c.FailedAtProxy = 0
 	}
 	for i := range b.Observations {
 		b.Observations[i].Host = ""

@@ -42,11 +42,11 @@ func (s storeLink) Unwrap() lease.Store { return s.Store }
 
 type guardedStore struct {
 	storeLink
-	library bool // as in Config
+	inLibrary bool // as in Config
 }
 
 func (s guardedStore) Acquire(ctx context.Context, r lease.Request) (_ lease.Grant, err error) {
-	if !s.library {
+	if !s.inLibrary {
 		defer s.guard.Recover(panics.LeaseStore, "Acquire", &err)
 	}
 	return s.Store.Acquire(ctx, r)
