@@ -22,7 +22,7 @@ import (
 const clientPatience = 25 * time.Second
 
 // maxLimited is the number of attempts from which those that have met a rate limit use up retries like any other.
-const maxLimited = 8
+const maxLimited = 12
 
 // attempt is one try through one proxy.
 type attempt struct {

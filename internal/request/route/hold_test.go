@@ -154,3 +154,20 @@ func TestIntervalCountsFromSending(t *testing.T) {
 		clients.Wait()
 	}, slowAtFirst)
 }
+
+func TestPatientRequestWaitsTwiceAsLongForAPace(t *testing.T) {
+	for _, c := range []struct {
+		patient  bool
+		interval time.Duration
+		want     any
+	}{{true, 90 * time.Second, "200 a"}, {false, 90 * time.Second, route.Fleet}, {true, 150 * time.Second, route.Fleet}} {
+		eachFront(t, func(f *rig) {
+			f.site("a", status(http.StatusOK))
+			testenv.Check(f, f.store.SetTargets([]lease.Rule{{Name: "shop.test", Interval: c.interval}}))
+			r := shop("")
+			r.Wait, r.Patient = time.Minute, c.patient
+			f.equal("first answer", f.get(r), "200 a")
+			f.equal("second answer", f.get(r), c.want)
+		})
+	}
+}

@@ -26,7 +26,6 @@ type facts struct {
 
 	// Its proxy.
 	rotating, fallback bool
-	paced              bool
 	deadExit           bool // its exit may be dead
 	keepsExit          bool // the session has reason to stay at that exit all the same
 
@@ -63,13 +62,11 @@ type step struct {
 	exclude  exclusion
 	fallback urgency
 	brief    bool // from now on, the request waits for limitPause at most
-	requeue  bool // it joins the end of the queue because the pace was too fast, so its time in the queue does not count as waiting
 }
 
 // next decides what follows a failed attempt.
 func next(f facts) step {
 	s := f.retry()
-	s.requeue = s.again && f.Throttled() && f.paced && f.served && f.budget == blame.Ample
 	switch {
 	case !f.mayFallBack || f.late:
 		return s
@@ -187,7 +184,7 @@ func (f facts) retryElsewhere() step {
 	if f.Kind == classify.Limited {
 		s.exclude = excludeBriefly
 	}
-	if f.Throttled() && f.served && f.budget == blame.Ample {
+	if f.Throttled() && f.budget == blame.Ample { // also before the first page, which the refusals of a burst overtake
 		s.pause = min(time.Duration(f.attempts-1)*limitPause/2, limitPause, f.wait)
 	}
 	// The URL is the likely cause. Waiting would take the turns of a paced address, whose pace only pages can shorten.

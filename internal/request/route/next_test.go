@@ -43,11 +43,10 @@ func TestNext(t *testing.T) {
 		"held and late":               {facts{Result: result{Kind: unanswered}, held: true, late: true}, elsewhere},
 		"429":                         {facts{Result: result{Kind: limited}, served: true}, briefly},
 		"429, third time":             {facts{Result: result{Kind: limited}, served: true, attempts: 3}, step{again: true, exclude: excludeBriefly, pause: 2 * time.Second}},
-		"429 at a pace":               {facts{Result: result{Kind: limited}, served: true, paced: true}, step{again: true, exclude: excludeBriefly, requeue: true}},
 		"429, little wait":            {facts{Result: result{Kind: limited}, served: true, attempts: 3, wait: 1}, step{again: true, exclude: excludeBriefly, pause: 1}},
 		"429, short budget":           {facts{Result: result{Kind: limited}, served: true, attempts: 3, budget: blame.Short}, step{again: true, exclude: excludeBriefly, brief: true}},
 		"429, short budget, at first": {facts{Result: result{Kind: limited}, served: true, budget: blame.Short}, briefly},
-		"429 before the first page":   {facts{Result: result{Kind: limited}, attempts: 3}, briefly},
+		"429 before the first page":   {facts{Result: result{Kind: limited}, attempts: 3}, step{again: true, exclude: excludeBriefly, pause: 2 * time.Second}},
 		"Retry-After before the same": {facts{Result: result{Kind: limited, RetryAfter: time.Second}}, finish},
 		"503, second time":            {facts{Result: result{Kind: siteError, Status: 503}, served: true, attempts: 2}, step{again: true, exclude: excludeProxy, pause: time.Second}},
 

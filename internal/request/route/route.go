@@ -111,7 +111,7 @@ func (r *Route) plan(ctx context.Context, a *attempt) (again bool) {
 func (r *Route) facts(a *attempt, advice history.RetryAdvice) facts {
 	return facts{
 		Result: a.result, fault: a.fault, late: a.pending, held: a.held,
-		rotating: a.rotating, fallback: a.lease.Fallback, paced: a.lease.Pacing.Interval > 0,
+		rotating: a.rotating, fallback: a.lease.Fallback,
 		deadExit: a.deadExit, keepsExit: r.affinity.keepsExit(a),
 		attempts: r.attempts.count(), left: r.attempts.retriesLeft(nil), wait: r.wait.left,
 		session: r.request.Session != "", credentials: r.visit.Compares() && r.request.credentials, follows: r.excluded.follows != "",

@@ -160,6 +160,9 @@ func (s *search) adaptToRefusal(none *lease.NoMatch, waited bool) (delay time.Du
 		return 0, true
 	}
 	s.outlastStart(none)
+	if none.Paced > 0 || none.OverRate { // the queue moves, and the first pace of a site is often too slow
+		s.end = s.end.Add(s.wait.takeReserve())
+	}
 	s.foundNone = true
 	if s.left() == 0 || !s.isWorthWaiting(none) {
 		return 0, false

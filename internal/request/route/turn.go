@@ -63,9 +63,7 @@ func (t *turnWaiter) awaitLease(ctx context.Context) (*keeper.Lease, error) {
 		if err := t.awaitTurn(ctx); err != nil {
 			return nil, err
 		}
-		asked := time.Now()
 		l, err := t.leaseInTime(ctx)
-		t.wait.queued = time.Since(asked)
 		barred := t.excluded.barWait(l, err)
 		if barred == 0 {
 			return l, err

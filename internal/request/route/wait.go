@@ -19,8 +19,7 @@ type waitBudget struct {
 	stay    time.Duration
 	patient bool // as in Request, until the wait has been extended
 	began   time.Time
-	// refundable is how much a patient request may still get back, and queued how long it has last waited for a lease or for the pace.
-	refundable, queued time.Duration
+	reserve time.Duration // that a patient request gets once it queues for a pace
 
 	planned time.Duration // the pause before the next attempt
 	paused  time.Duration // for all retries so far
@@ -33,7 +32,7 @@ func newWaitBudget(r Request) waitBudget {
 		w.stay = w.left
 	}
 	if r.Patient {
-		w.refundable = w.left
+		w.reserve = w.left
 	}
 	return w
 }
@@ -63,13 +62,9 @@ func (w *waitBudget) backOff(ctx context.Context, d time.Duration) error {
 // apply plans the pause of a step, which pauseAsPlanned makes.
 func (w *waitBudget) apply(s step) {
 	w.planned, w.brief = s.pause, s.brief
-	if s.requeue {
-		refund := min(w.queued, w.refundable)
-		w.left += refund
-		w.refundable -= refund
-	}
 	if s.brief {
 		w.left = min(w.left, limitPause)
+		w.reserve = 0
 	}
 }
 
@@ -83,6 +78,13 @@ func (w *waitBudget) pauseAsPlanned(ctx context.Context) error {
 func (w *waitBudget) extendForStart() {
 	w.patient = false
 	w.spendUntil(w.began.Add(startWait))
+}
+
+// takeReserve returns the reserve, once.
+func (w *waitBudget) takeReserve() time.Duration {
+	reserve := w.reserve
+	w.reserve = 0
+	return reserve
 }
 
 // reset gives a client of the API a new wait, because each of its calls names one.
