@@ -61,6 +61,27 @@ func (s *site) cluster(counts func(*refusal) bool) []*refusal {
 // because each further refusal may count towards a ban. TestClusters fails without it.
 func (s *site) isCleared(r *refusal) bool { return r.cleared || s.hasLimit() && !s.badURLs }
 
+// servesMostSince reports whether the site has served far more pages since a refusal than it has refused other URLs. Otherwise a limit or an
+// outage explains why that URL is refused again. TestBurstAtLimitLosesFewPages fails without it.
+func (s *site) servesMostSince(first *refusal) bool {
+	if len(s.pages) == 0 {
+		return false
+	}
+	after := max(first.number[ofSite], s.pages[0].number-1)
+	pages := 0
+	for _, p := range s.pages {
+		if p.number > after {
+			pages++
+		}
+	}
+	refused := map[digest]bool{}
+	for _, r := range s.since(after, ofSite) {
+		refused[r.url] = true
+	}
+	delete(refused, first.url)
+	return pages > max(maxPages/4, 2*len(refused))
+}
+
 // isOverrun reports whether the site has long refused more attempts than chance explains, and no pace was tried yet. The refusals of a limit on
 // concurrent requests are too even to form a cluster. TestSteadyRefusalsGetOneSlowdown fails without it.
 func (s *site) isOverrun() bool {
@@ -197,7 +218,9 @@ func (s *site) isOutsideCrawl(r *refusal) bool {
 func (s *site) proves(within reach) bool {
 	var pages, refusals split
 	for _, p := range s.pages {
-		pages.add(within.has(p.scope), false)
+		if p.number > s.forgotten { // an older page would count without the refusals beside it
+			pages.add(within.has(p.scope), false)
+		}
 	}
 	for _, r := range s.refusals {
 		if r.cleared && !r.deniesNewAddress() {

@@ -185,7 +185,7 @@ func (v *Visit) planTest(h *hold, a Answer, now time.Time) {
 	case !h.tested.IsZero():
 	case s.waitHelped:
 		h.tested = h.started.Add(HopelessAfter)
-	case s.badURLs && !s.slowdownHelped: // a burst at a limit refuses URLs at several addresses too
+	case s.badURLs:
 		h.tested = h.started
 	default:
 		h.tested = h.started.Add(minPause)
@@ -205,7 +205,9 @@ func (v *Visit) blameURLs(h *subject, c check, a Answer, now time.Time) Verdict 
 		return Verdict{Held: true}
 	default:
 		h.excused = now.Add(checkTime)
-		s.badURLs = true
+		for _, r := range h.suspected() {
+			s.blameURL(r)
+		}
 	}
 	v.address(a.Proxy, now).reported = false
 	h.hold = nil

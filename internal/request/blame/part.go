@@ -79,9 +79,10 @@ func (v *Visit) group(now time.Time) (name string, stated bool) {
 
 func (v *Visit) quotaPlace() quotaPlace { return quotaPlace{v.scope, v.target, v.Keys != ""} }
 
-// locate sets the target, the site and the caller. They stay from the first attempt on, because they number the attempts.
+// locate sets the target, the site and the caller. They stay while an attempt is under way, because they have numbered it. A retry may
+// belong to another part, whose pace must learn from its answer. TestBurstAtLimitLosesFewPages fails without that.
 func (v *Visit) locate(now time.Time) {
-	if v.begun {
+	if v.underWay > 0 {
 		return
 	}
 	h := v.h

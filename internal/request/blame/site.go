@@ -25,7 +25,7 @@ type site struct {
 	asked      time.Duration // the longest Retry-After of late that was not that of a URL
 	cleared    int           // the refusals whose URL it has served later
 	waitHelped bool          // it has served a URL long after refusing it
-	badURLs    bool          // it has refused a URL at several addresses while it served others
+	badURLs    bool          // a refusal is blamed on its URL, and no page has shown that to be wrong
 
 	// The last cluster of the whole site that was confirmed.
 	confirmedAt    time.Time
@@ -68,10 +68,10 @@ func (s *site) sensitivity() limit.Doubt {
 }
 
 // noteRepeats compares a new refusal with the earlier ones of its URL. Sites refuse some URLs at every address, and the retries of those must
-// not count as more refusals. TestBadURLs fails without it.
+// not count as more refusals. An earlier refusal that is blamed on its address says nothing about the URL. TestBadURLs fails without it.
 func (s *site) noteRepeats(r *refusal) {
 	for _, earlier := range s.refusals {
-		if earlier.url != r.url || earlier.cleared {
+		if earlier.url != r.url || earlier.cleared || earlier.reported {
 			continue
 		}
 		r.repeated = true
@@ -79,10 +79,16 @@ func (s *site) noteRepeats(r *refusal) {
 			continue
 		}
 		r.shared, earlier.shared = true, true
-		if !earlier.reported && s.served-earlier.number[ofSite] > maxPages/4 { // too many pages in between for a limit or an outage
-			s.badURLs = true
+		if !r.ofURL && s.servesMostSince(earlier) {
+			s.blameURL(r)
 		}
 	}
+}
+
+// blameURL notes that the URL of a refusal seems to be its cause.
+func (s *site) blameURL(r *refusal) {
+	r.ofURL = true
+	s.badURLs = true
 }
 
 // noteSpread updates widestSpan after a refusal.
@@ -102,7 +108,7 @@ func (s *site) clear(url digest) (cleared []*refusal) {
 	}
 	s.cleared += sampleOf(cleared, ofSite, func(r *refusal) bool { return !r.deniesNewAddress() }).Refusals
 	if len(cleared) > 0 && s.badURLs {
-		s.badURLs = slices.ContainsFunc(s.refusals, func(r *refusal) bool { return r.shared && !r.cleared })
+		s.badURLs = slices.ContainsFunc(s.refusals, func(r *refusal) bool { return r.ofURL && !r.cleared && !r.reported })
 	}
 	return cleared
 }

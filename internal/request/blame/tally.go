@@ -59,6 +59,7 @@ type refusal struct {
 
 	repeated bool // the URL was refused before, so that this refusal may show nothing new
 	shared   bool // another address has been refused the URL too
+	ofURL    bool // the URL seems to be the cause
 	cleared  bool // the URL is not the cause
 	reported bool
 	unproven bool // it is reported as part of a cluster, and slowing down has not helped yet

@@ -48,7 +48,7 @@ type Visit struct {
 	asset      bool
 	site       *site
 	who        *caller   // what the site has answered its caller
-	begun      bool      // it has had an attempt
+	underWay   int       // the attempts that have begun, and are not weighed yet
 	heldAt     time.Time // since when it waits for the quota of its caller
 	turnOf     *hold     // whose turn it has last taken, or nil
 	checks     *hold     // for which it sends a canary request, or nil
@@ -202,7 +202,7 @@ func (v *Visit) bar(a Answer, now time.Time) {
 func (v *Visit) Begin(proxy string, rotating bool) (n Number, patience time.Duration) {
 	now := v.lock()
 	defer v.unlock()
-	v.begun = true
+	v.underWay++
 	a := v.address(proxy, now)
 	if !rotating { // its next exit is another one, so there is nothing to compare
 		v.site.attempts++

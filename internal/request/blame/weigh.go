@@ -62,6 +62,7 @@ type Verdict struct {
 func (v *Visit) Weigh(a Answer) Verdict {
 	now := v.lock()
 	defer v.unlock()
+	v.underWay = max(v.underWay-1, 0) // an answer may be weighed again
 	v.who.quota.ended = max(v.who.quota.ended, a.Number[ofCaller])
 	switch {
 	case a.Kind.Succeeded():

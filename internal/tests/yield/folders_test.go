@@ -2,6 +2,7 @@ package yield
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
@@ -48,6 +49,33 @@ func TestBurstAtLimitLosesNoPage(t *testing.T) {
 		}
 	}
 	runNamed(t, all)
+}
+
+// The timing of a burst decides what the fleet sees first, so each of these crawls has another. With a slow site, all refusals come before
+// the first page.
+func TestBurstAtLimitLosesFewPages(t *testing.T) {
+	testenv.LongSimulation(t)
+	economize(t)
+	l := limit{kind: mocknet.Bucket, n: 4, period: seconds(20), refusal: refuse(429).after(time.Millisecond)}
+	lost := 0
+	for i := range 240 {
+		c := crawl{
+			answers: l.behaviour(), url: inFolders(shopPage, 30), exits: slices.Repeat([]exit{{trip: time.Duration(1+i%5*7) * time.Millisecond}}, 12),
+			think: time.Duration(1+i*2/5) * time.Millisecond, workers: []int{16, 50, 100}[i%3], once: true, job: 185, timeout: 300, length: 600, seed: i + 1,
+		}
+		if i%2 == 1 { // the quick proxies reach their limits first
+			random := rand.New(rand.NewPCG(uint64(i), 0))
+			for j := range c.exits {
+				c.exits[j].trip = time.Duration(1+random.IntN(10+i*2/5)) * time.Millisecond
+			}
+			c.think /= 3
+		}
+		lost += runAlone(t, c).lost
+	}
+	t.Logf("240 crawls of 185 pages lose %d", lost)
+	if lost > 80 {
+		t.Errorf("%d pages are lost, want at most 80", lost)
+	}
 }
 
 // A crawl reaches a limit in one folder, and goes on in others while the pace is learned. The timing decides how far off the first

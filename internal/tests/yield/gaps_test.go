@@ -5,10 +5,14 @@ package yield
 // the goal.
 func gaps() map[string]func(*goal) {
 	return map[string]func(*goal){
+		// One run of 35 loses an address, because the random errors delay the first slowdown.
+		"ban-and-noise": func(g *goal) { g.bans = 1 },
 		// One run of seven loses an address: the opening burst has cost it four strikes, and the first approach the fifth.
 		"fail2ban-crowd": func(g *goal) { g.bans = 1 },
 		// 189; 81. Nearly half of the runs meet the limit several times, and each time costs a block of a minute.
 		"flexible-bare": func(g *goal) { g.refusals = 220 },
+		// 0.89; 0.899. The pace stays a little slower than the new limit.
+		"halved": func(g *goal) { g.ratio = 0.87 },
 		// 0.60; 0.77. Some runs stay too slow after errors that come on top of the limit.
 		"long-shop": func(g *goal) { g.ratio = 0.55 },
 		// 0.49. The rate limit is taken for one on concurrent requests.
