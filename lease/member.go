@@ -324,8 +324,9 @@ func (p *member) inFlight(target targetKey) (n int, session bool) {
 	return n, session
 }
 
-// sentBefore returns since when the leases for a target have awaited an answer, if that is before a time.
-func (p *member) sentBefore(target targetKey, t time.Time) (times []time.Time) {
+// unansweredBefore returns the times of the requests to a target that were sent before t and have no answer yet. A refusal may have
+// overtaken their pages. It looks at maxInFlight leases at most, to bound the cost of a report.
+func (p *member) unansweredBefore(target targetKey, t time.Time) (times []time.Time) {
 	for _, h := range p.open.Items()[:min(p.open.Len(), maxInFlight)] {
 		if sent := timeline.Later(h.since, h.admitted); h.target == target && !h.answered && sent.Before(t) {
 			times = append(times, sent)

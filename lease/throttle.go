@@ -171,7 +171,7 @@ func (t *throttle) refused(p *member, by *slot, r report, last *cooldown, now ti
 		refusal.LastBackoff = last.retryAfter
 	}
 	if p != nil {
-		refusal.Overtaken = p.sentBefore(r.key, v.Sent)
+		refusal.Overtaken = p.unansweredBefore(r.key, v.Sent)
 	}
 	backoff := t.paces.Refused(v, refusal)
 	if p != nil && refusal.RetryAfter == 0 { // The refused request counts, too.
@@ -224,7 +224,8 @@ func (t *throttle) liftQuotas(r report, now time.Time) {
 	}
 }
 
-// hurryQuota stops spreading the quotas of a target if a request has waited too long, or as long as it may.
+// hurryQuota stops spacing the requests of a quota evenly until its reset, once one of them has waited too long, or as long as it may. It
+// should not fail while quota is left.
 func (t *throttle) hurryQuota(r *request, waited time.Duration, now time.Time) {
 	if r.Wait <= 0 || waited < min(r.Wait, limit.MaxSpread)-time.Millisecond {
 		return

@@ -69,7 +69,7 @@ func (all *debts) add(kind classify.Kind, attempts, retries int, waited time.Dur
 //
 // TestBurstAtLimitLosesNoPage fails without this.
 func (all debts) forgive(r *refusal) {
-	if r.Kind == classify.Limited || r.Overloaded {
+	if r.isThrottled() {
 		delete(all, r.Kind)
 	}
 }

@@ -74,10 +74,7 @@ func (s *site) servesMostSince(first *refusal) bool {
 			pages++
 		}
 	}
-	refused := map[digest]bool{}
-	for _, r := range s.since(after, ofSite) {
-		refused[r.url] = true
-	}
+	refused := countByURL(s.since(after, ofSite))
 	delete(refused, first.url)
 	return pages > max(maxPages/4, 2*len(refused))
 }
@@ -223,7 +220,9 @@ func (s *site) proves(within reach) bool {
 		}
 	}
 	for _, r := range s.refusals {
-		if r.cleared && !r.deniesNewAddress() {
+		// A crawl that goes from folder to folder has not retried the refusals of the next one yet.
+		mayBeLimited := !within.has(r.scope) && r.isThrottled() && !r.ofURL
+		if (r.cleared || mayBeLimited) && !r.deniesNewAddress() {
 			refusals.add(within.has(r.scope), false)
 		}
 	}
@@ -234,7 +233,7 @@ func (s *site) proves(within reach) bool {
 // suggests reports whether a reach has had pages, and all refusals. Sites often limit only one host or section. A denial needs proof, because
 // the other sections may earn a ban meanwhile. TestRestoredReachIsWidenedOnlyByItsLimit fails without it.
 func (s *site) suggests(within reach) bool {
-	contradicts := func(r *refusal) bool { return !within.has(r.scope) || (r.Kind != classify.Limited && !r.Overloaded) }
+	contradicts := func(r *refusal) bool { return !within.has(r.scope) || !r.isThrottled() }
 	return s.widened == 0 && !slices.ContainsFunc(s.refusals, contradicts) && s.hasPageIn(within)
 }
 

@@ -246,8 +246,9 @@ func (v *Visit) isInferred(a Answer) bool {
 // mustObeyRetryAfter reports whether the Retry-After of an answer holds for the whole caller, and is neither that of its URL nor a guess. Bad
 // URLs gather at the front of a crawl that retries them, so a URL that the series has had before shows nothing. TestRetryAfter fails without it.
 func (v *Visit) mustObeyRetryAfter(a Answer, series []*refusal) bool {
-	repeated := slices.ContainsFunc(series, func(r *refusal) bool { return r.url == v.url && r.repeated })
-	return countURLs(series) > 1 && (a.Pacing.Fixed || !a.Overloaded() && !repeated)
+	counts := countByURL(series)
+	repeated := counts[v.url] > 1 || slices.ContainsFunc(series, func(r *refusal) bool { return r.url == v.url && r.repeated })
+	return len(counts) > 1 && (a.Pacing.Fixed || !a.Overloaded() && !repeated)
 }
 
 // askedUntil returns the earliest end of the Retry-After of an answer and of the latest like it. A later one may be that of a URL.

@@ -68,18 +68,19 @@ func (s *site) sensitivity() limit.Doubt {
 }
 
 // noteRepeats compares a new refusal with the earlier ones of its URL. Sites refuse some URLs at every address, and the retries of those must
-// not count as more refusals. An earlier refusal that is blamed on its address says nothing about the URL. TestBadURLs fails without it.
+// not count as more refusals. A refusal that is reported has another cause, and does not make the next one a repetition.
+// TestBadURLs fails without it.
 func (s *site) noteRepeats(r *refusal) {
 	for _, earlier := range s.refusals {
-		if earlier.url != r.url || earlier.cleared || earlier.reported {
+		if earlier.url != r.url || earlier.cleared {
 			continue
 		}
-		r.repeated = true
+		r.repeated = r.repeated || !earlier.reported
 		if earlier.address == r.address {
 			continue
 		}
 		r.shared, earlier.shared = true, true
-		if !r.ofURL && s.servesMostSince(earlier) {
+		if !r.ofURL && !earlier.reported && s.servesMostSince(earlier) {
 			s.blameURL(r)
 		}
 	}

@@ -57,7 +57,7 @@ type refusal struct {
 	address      *address
 	keepsSession bool // its session should keep the address
 
-	repeated bool // the URL was refused before, so that this refusal may show nothing new
+	repeated bool // the URL was refused before for no known cause, so that this refusal may show nothing new
 	shared   bool // another address has been refused the URL too
 	ofURL    bool // the URL seems to be the cause
 	cleared  bool // the URL is not the cause
@@ -83,6 +83,9 @@ func (r *refusal) report() Refusal {
 	}
 	return told
 }
+
+// isThrottled reports whether it is an answer that rate limiters give.
+func (r *refusal) isThrottled() bool { return r.Kind == classify.Limited || r.Overloaded }
 
 // deniesNewAddress reports whether it is the denial of an address that was never served. Sites block whole countries and networks from the
 // start, which says nothing about any other address. TestBlockedNewAddressesAreNoSteadyLimit fails without it.
@@ -143,9 +146,13 @@ func sampleOf(refusals []*refusal, l level, counts func(*refusal) bool) (s limit
 	return s
 }
 
-// countURLs counts the refusals that are the first of their URL.
-func countURLs(refusals []*refusal) int {
-	return sampleOf(refusals, ofSite, func(r *refusal) bool { return !r.repeated }).Refusals
+// countByURL returns the number of refusals of each URL.
+func countByURL(refusals []*refusal) map[digest]int {
+	counts := map[digest]int{}
+	for _, r := range refusals {
+		counts[r.url]++
+	}
+	return counts
 }
 
 func countAddresses(refusals []*refusal) int {

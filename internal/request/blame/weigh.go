@@ -295,7 +295,7 @@ func (v *Visit) weighSpent(a Answer, now time.Time) (Verdict, bool) {
 	return Verdict{Compared: true, Confirmed: []Refusal{refusal}}, true
 }
 
-// spentResource returns the quota of the section, or nil. Before its first page, that is the one which a refusal states.
+// spentResource returns the quota of the section, or nil. If the section has served no page yet, it records the one that a refusal states.
 func (v *Visit) spentResource(a Answer, now time.Time) *resource {
 	r := v.h.quotas.resource(v.quotaPlace(), now)
 	if r == nil && !v.site.hasPageIn(reach{host: v.host, path: v.path}) {

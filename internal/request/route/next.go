@@ -184,7 +184,8 @@ func (f facts) retryElsewhere() step {
 	if f.Kind == classify.Limited {
 		s.exclude = excludeBriefly
 	}
-	if f.Throttled() && f.budget == blame.Ample { // also before the first page, which the refusals of a burst overtake
+	// The refusals of a burst may arrive before its first page. With a classifier there is no budget that would end the pauses.
+	if f.Throttled() && f.budget == blame.Ample && !f.classified {
 		s.pause = min(time.Duration(f.attempts-1)*limitPause/2, limitPause, f.wait)
 	}
 	// The URL is the likely cause. Waiting would take the turns of a paced address, whose pace only pages can shorten.

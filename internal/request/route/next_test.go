@@ -47,6 +47,7 @@ func TestNext(t *testing.T) {
 		"429, short budget":           {facts{Result: result{Kind: limited}, served: true, attempts: 3, budget: blame.Short}, step{again: true, exclude: excludeBriefly, brief: true}},
 		"429, short budget, at first": {facts{Result: result{Kind: limited}, served: true, budget: blame.Short}, briefly},
 		"429 before the first page":   {facts{Result: result{Kind: limited}, attempts: 3}, step{again: true, exclude: excludeBriefly, pause: 2 * time.Second}},
+		"429 with a classifier":       {facts{Result: result{Kind: limited}, attempts: 3, classified: true}, briefly},
 		"Retry-After before the same": {facts{Result: result{Kind: limited, RetryAfter: time.Second}}, finish},
 		"503, second time":            {facts{Result: result{Kind: siteError, Status: 503}, served: true, attempts: 2}, step{again: true, exclude: excludeProxy, pause: time.Second}},
 

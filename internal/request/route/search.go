@@ -42,17 +42,19 @@ type search struct {
 	session *Session // that will share the lease, or nil
 
 	end         time.Time
-	moveAt      time.Time    // when the session stops waiting for room on its proxy; zero until it has found none
-	fallbackEnd time.Time    // when it stops waiting for a fallback proxy
-	probing     bool         // the next call does not wait, because its answer shows whether waiting can help
-	paused      bool         // it has waited for the rate of the target outside of the store
-	waiter      *room.Waiter // or nil
+	borrowed    time.Duration // the reserve of the wait, if end includes it
+	moveAt      time.Time     // when the session stops waiting for room on its proxy; zero until it has found none
+	fallbackEnd time.Time     // when it stops waiting for a fallback proxy
+	probing     bool          // the next call does not wait, because its answer shows whether waiting can help
+	paused      bool          // it has waited for the rate of the target outside of the store
+	waiter      *room.Waiter  // or nil
 }
 
 func (s *search) run(ctx context.Context) (*keeper.Lease, error) {
 	s.askForFallback()
 	defer func() {
 		s.wait.spendUntil(s.end)
+		s.wait.repay(s.borrowed)
 		s.source.room.Leave(s.waiter)
 	}()
 	for {
@@ -160,9 +162,7 @@ func (s *search) adaptToRefusal(none *lease.NoMatch, waited bool) (delay time.Du
 		return 0, true
 	}
 	s.outlastStart(none)
-	if none.Paced > 0 || none.OverRate { // the queue moves, and the first pace of a site is often too slow
-		s.end = s.end.Add(s.wait.takeReserve())
-	}
+	s.outlastQueue(none)
 	s.foundNone = true
 	if s.left() == 0 || !s.isWorthWaiting(none) {
 		return 0, false
@@ -201,6 +201,15 @@ func (s *search) outlastStart(none *lease.NoMatch) {
 	s.end = s.wait.end()
 	if s.session != nil {
 		s.session.starting.Store(true)
+	}
+}
+
+// outlastQueue extends the wait of a patient request that queues for a pace, because the first pace of a site is often too slow.
+func (s *search) outlastQueue(none *lease.NoMatch) {
+	paced := none.Paced > 0 || none.OverRate
+	if paced && s.borrowed == 0 && none.RetryAfter < s.left()+s.wait.reserve {
+		s.borrowed = s.wait.reserve
+		s.end = s.end.Add(s.borrowed)
 	}
 }
 

@@ -14,12 +14,12 @@ const startWait = 5 * time.Minute
 // it never falls below zero. For example, a request with a minute that has waited 20 s for a lease may pause for 40 s before its retry.
 type waitBudget struct {
 	left time.Duration
-	// stay is the longest rate limit that a sticky session waits out on its proxy. It is the whole wait, so that a retry does not move
+	// stay is the longest rate limit that a sticky session waits out on its proxy. It is the initial wait, so that a retry does not move
 	// the session.
 	stay    time.Duration
 	patient bool // as in Request, until the wait has been extended
 	began   time.Time
-	reserve time.Duration // that a patient request gets once it queues for a pace
+	reserve time.Duration // that a patient request may add in the queue of a pace
 
 	planned time.Duration // the pause before the next attempt
 	paused  time.Duration // for all retries so far
@@ -80,11 +80,11 @@ func (w *waitBudget) extendForStart() {
 	w.spendUntil(w.began.Add(startWait))
 }
 
-// takeReserve returns the reserve, once.
-func (w *waitBudget) takeReserve() time.Duration {
-	reserve := w.reserve
-	w.reserve = 0
-	return reserve
+// repay keeps what is left of a borrowed reserve for the next queue, so that no other wait gets it.
+func (w *waitBudget) repay(borrowed time.Duration) {
+	unused := min(w.left, borrowed)
+	w.left -= unused
+	w.reserve -= borrowed - unused
 }
 
 // reset gives a client of the API a new wait, because each of its calls names one.
