@@ -156,7 +156,14 @@ func (d *drawing) drawProcesses() {
 func (d *drawing) drawBans() {
 	share := d.between(0.1, 0.5)
 	name, a := anyOf(d, map[string]*answer{"403": refuse(403), "429": refuse(429), "challenge": challenge(403)})
-	d.parts = append(d.parts, burning(int(d.expected()/share), a))
+	all := burning(int(d.expected()/share), a)
+	// A list takes longer than expected. If the bans went on, no address would be left for the slower side.
+	d.parts = append(d.parts, func(r *request) *answer {
+		if chance("ban", r.seed, r.from) >= share {
+			return nil
+		}
+		return all(r)
+	})
 	d.say("banned=%.0f%%:%s", 100*share, name)
 }
 
