@@ -137,7 +137,7 @@ func (t *Table) Hasten(target string, gap time.Duration) {
 // TestStalls/noisy-limit of internal/tests/yield fails without this.
 func (t *Table) Tolerate(target string, now time.Time) {
 	s := t.sites[target]
-	if s == nil || !s.isLimiting || s.usualBlock > 0 {
+	if s == nil || !s.isLimiting || s.usualBlock > 2*shortWindow {
 		return
 	}
 	s.tolerant = true
