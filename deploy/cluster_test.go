@@ -69,6 +69,7 @@ func TestOnAPIServer(t *testing.T) {
 	b := newTestbed(t)
 	t.Run("Helm", func(t *testing.T) { (&testbed{t, b.Cluster}).release() })
 	t.Run("Helm after kubectl", func(t *testing.T) { (&testbed{t, b.Cluster}).releaseAfterKubectl() })
+	t.Run("Helm with gateways", func(t *testing.T) { (&testbed{t, b.Cluster}).releaseWithGateways() })
 	t.Run("kustomize", func(t *testing.T) { (&testbed{t, b.Cluster}).kustomization() })
 }
 
@@ -179,6 +180,28 @@ func (b *testbed) releaseAfterKubectl() {
 	b.kubectl("apply", "--server-side", "-k", crds)
 	b.releaseWithForeignCRDs("proxyfleet", "default")
 	b.kubectl("delete", "-k", crds)
+}
+
+// Crawlers may log in with the token of the gateways, so no upgrade changes it unless the operator asks for that.
+func (b *testbed) releaseWithGateways() {
+	const own, admin = "proxyfleet-gateway-token", "proxyfleet-token"
+	const withAdminToken = "0cde361" // the last release whose gateways had it
+	upgrade := func(flags ...string) (mounted, token string) {
+		b.helm(append([]string{"upgrade", "proxyfleet", "deploy/helm/proxyfleet", "--reuse-values"}, flags...)...)
+		mounted = b.kubectl("get", "deployment", "proxyfleet-gateway", `--output=jsonpath={..volumes[?(@.name=="token")].secret.secretName}`)
+		return mounted, b.kubectl("get", "secret", own, "--output=jsonpath={.data.token}")
+	}
+	b.helm("install", "proxyfleet", filepath.Join(releasedSources(b.T, withAdminToken), "deploy/helm/proxyfleet"), "--set=gateway.enabled=true")
+	mounted, first := upgrade()
+	if mounted != admin {
+		b.Errorf("after the upgrade the gateways mount %q, want %q", mounted, admin)
+	}
+	mounted, second := upgrade("--set=gateway.token.secretName=" + own)
+	if mounted != own || second != first || first == "" {
+		b.Errorf("after the switch the gateways mount %q, want %q with an unchanged token", mounted, own)
+	}
+	b.helm("uninstall", "proxyfleet")
+	b.kubectl("delete", "-k", filepath.Join(module, "api/v1alpha1/crds"))
 }
 
 // releaseWithForeignCRDs checks that a release leaves the existing CRDs alone, and says how to upgrade them.

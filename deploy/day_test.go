@@ -32,7 +32,7 @@ func TestOperatorsDay(t *testing.T) {
 	testenv.Check(t, err)
 	current, err := filepath.Abs(module)
 	testenv.Check(t, err)
-	released := releasedSources(t)
+	released := releasedSources(t, releasedCommit)
 	images := []string{squidArchive, programImage(t, released, "released"), programImage(t, current, "current")}
 	c := testenv.Cluster(t, cluster.Config{Controllers: true})
 	testenv.Check(t, c.Node(t.Context(), images...))
@@ -50,10 +50,10 @@ func TestOperatorsDay(t *testing.T) {
 	}
 }
 
-func releasedSources(t *testing.T) string {
+func releasedSources(t *testing.T, commit string) string {
 	t.Helper()
 	dir, archive := t.TempDir(), filepath.Join(t.TempDir(), "sources.tar")
-	output(t, exec.CommandContext(t.Context(), "git", "-C", module, "archive", "--output="+archive, releasedCommit))
+	output(t, exec.CommandContext(t.Context(), "git", "-C", module, "archive", "--output="+archive, commit))
 	output(t, exec.CommandContext(t.Context(), "tar", "-C", dir, "-xf", archive))
 	return dir
 }
