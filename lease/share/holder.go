@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/proxyfleet/fleet/internal/panics"
+	"github.com/proxyfleet/fleet/internal/request/history/shared"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/internal/engine"
 	"github.com/proxyfleet/fleet/lease/valkeylog"
@@ -160,6 +161,9 @@ func (t *tenure) onLeases(ctx context.Context, c call) (lease.Grant, error) {
 	case release:
 		return lease.Grant{}, t.store.Release(ctx, c.Lease)
 	case report:
+		if c.Inferred {
+			ctx = shared.Inferred(ctx)
+		}
 		return lease.Grant{}, t.store.Report(ctx, c.Lease, c.Report)
 	default:
 		return lease.Grant{}, lease.ErrNotSupported

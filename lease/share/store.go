@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/pause"
+	"github.com/proxyfleet/fleet/internal/request/history/shared"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/internal/engine"
 	"github.com/proxyfleet/fleet/lease/valkeylog"
@@ -127,7 +128,7 @@ func (s *Store) Release(ctx context.Context, id string) error {
 
 // Report implements [lease.Store].
 func (s *Store) Report(ctx context.Context, id string, r lease.Report) error {
-	_, err := s.do(ctx, call{Method: report, Lease: id, Report: r})
+	_, err := s.do(ctx, call{Method: report, Lease: id, Report: r, Inferred: shared.IsInferred(ctx)})
 	return err
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/proxyfleet/fleet/internal/request/history/shared"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/valkeytest"
 	"github.com/proxyfleet/fleet/lease"
@@ -121,6 +122,16 @@ func TestPaceIsShared(t *testing.T) {
 	if l, err := other.Renew(ctx, id, 0); !l.Paced {
 		t.Errorf("renewed %+v, %v", l, err)
 	}
+}
+
+func TestInferredRetryAfterIsTested(t *testing.T) {
+	t.Parallel()
+	_, other, _ := pair(t, valkeytest.Start(t, valkeytest.Valkey).Released().URL(valkeytest.LongTerm))
+	id := acquire(t, other, lease.Request{Target: "shop"}).ID
+	refusal := lease.Report{Outcome: lease.RateLimited, RetryAfter: 10 * time.Minute, Detected: true, Confirmed: true}
+	want(t, nil, other.Report(shared.Inferred(t.Context()), id, refusal))
+	want(t, nil, other.Release(t.Context(), id))
+	acquire(t, other, lease.Request{Target: "shop", Wait: 30 * time.Second})
 }
 
 func TestSignsAreThoseOfTheHolder(t *testing.T) {

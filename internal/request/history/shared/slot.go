@@ -40,7 +40,8 @@ func (s *Slot) IsBatched(ctx context.Context) bool { return ctx.Value(batchKey{s
 type inferredKey struct{}
 
 // Inferred returns a context for the report of a Retry-After that was named for one URL, and may not hold for others. The store then ends
-// one such backoff of the target early, at growing intervals, and a success ends all of them. It reaches only a store in this process.
+// one such backoff of the target early, at growing intervals, and a success ends all of them. A store that passes reports on to another process
+// must pass this on too.
 func Inferred(ctx context.Context) context.Context {
 	return context.WithValue(ctx, inferredKey{}, true)
 }
