@@ -51,7 +51,7 @@ type Target struct {
 	Repeat string `json:"repeat,omitempty"`
 	// Selector has the attributes that the proxies for the target must have, as in {country: DE}. A request's own selector narrows it.
 	// Defaults to all proxies.
-	Selector *map[string]string `json:"selector,omitempty"` // a pointer keeps the struct comparable
+	Selector *map[string]string `json:"selector,omitempty"`
 }
 
 // Rules returns the targets as rules for a lease store.
