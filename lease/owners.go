@@ -225,50 +225,6 @@ func (t *ownerTable) scarce(selector map[string]string, against reserveKey, now 
 	return names
 }
 
-// chooseForOwner is chooseAtLevel without the proxies that are suspended for the owner of the request, or reserved for others.
-func (m *Memory) chooseForOwner(r *request, fallback bool, now time.Time) ([]*member, *NoMatch) {
-	avoided := r.owner.avoided()
-	if len(avoided) == 0 && !m.owners.isShared() {
-		return m.chooseAtLevel(r, fallback, now)
-	}
-	var reserved []string
-	if m.owners.isShared() && r.owner != nil && r.owner.open > 0 {
-		reserved = m.owners.reservedAgainst(r, fallback, now)
-	}
-	narrowed := r.without(avoided)
-	if len(reserved) > 0 && m.waitsForOwnProxy(&narrowed, reserved, fallback, now) {
-		m.withhold(r, now)
-		return nil, &NoMatch{Considered: 1, AtCapacity: 1}
-	}
-	narrowed = narrowed.without(reserved)
-	chosen, refusal := m.chooseAtLevel(&narrowed, fallback, now)
-	if refusal != nil && refusal.Excluded > 0 {
-		refusal.include(len(avoided), len(reserved), len(r.Exclude))
-		if len(reserved) > 0 {
-			m.withhold(r, now)
-		}
-	}
-	return chosen, refusal
-}
-
-// waitsForOwnProxy reports whether a session would get its proxy if that were not reserved. A reserve is no reason to move it.
-func (m *Memory) waitsForOwnProxy(r *request, reserved []string, fallback bool, now time.Time) bool {
-	if r.Stay <= 0 {
-		return false
-	}
-	own := m.members.ofSession(m.sessions.of(r))
-	if own == nil || !own.node.Among(reserved) {
-		return false
-	}
-	chosen, _ := m.chooseAtLevel(r, fallback, now)
-	return slices.Contains(chosen, own)
-}
-
-func (m *Memory) withhold(r *request, now time.Time) {
-	m.owners.withheld = true
-	m.notices.overShare(r.owner, now)
-}
-
 // without returns a copy of a request that excludes further proxies.
 func (r *request) without(sorted []string) request {
 	narrowed := *r

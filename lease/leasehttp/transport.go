@@ -28,7 +28,7 @@ const closeTimeout = 5 * time.Second
 //
 // Requests for one host, through one proxy and in one session may [Reuse] a connection, which stays open for 90 seconds
 // without one. The lease lasts until the whole response has arrived or the body is closed, and is renewed while the body is read.
-// Each redirect is a request of its own, which gets the same proxy and exit if it comes within 10 seconds and the proxy does not rest.
+// Each redirect is a request of its own, which gets the same proxy and exit if it comes within 10 seconds and the proxy is not in backoff.
 //
 // The transport retries through another proxy, at most [Config.Retries] times, if
 // the request was never sent or is idempotent (GET, HEAD, OPTIONS, TRACE, PUT, DELETE, or any method with the header

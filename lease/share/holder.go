@@ -20,7 +20,7 @@ type holder struct {
 
 	mu      sync.Mutex
 	proxies map[string]lease.Candidate
-	tenure  *tenure // nil while this process does not hold the log
+	term    *term // nil while this process does not hold the log
 }
 
 func (h *holder) set(c lease.Candidate) {
@@ -28,8 +28,8 @@ func (h *holder) set(c lease.Candidate) {
 	defer h.mu.Unlock()
 	c.Attributes = maps.Clone(c.Attributes) // the caller may change its map
 	h.proxies[c.Key] = c
-	if h.tenure != nil {
-		h.tenure.store.Set(c)
+	if h.term != nil {
+		h.term.store.Set(c)
 	}
 }
 
@@ -37,21 +37,21 @@ func (h *holder) remove(key string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	delete(h.proxies, key)
-	if h.tenure != nil {
-		h.tenure.store.Remove(key)
+	if h.term != nil {
+		h.term.store.Remove(key)
 	}
 }
 
-func (h *holder) current() *tenure {
+func (h *holder) current() *term {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.tenure
+	return h.term
 }
 
-func (h *holder) setCurrent(t *tenure) {
+func (h *holder) setCurrent(t *term) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.tenure = t
+	h.term = t
 	if t != nil {
 		for _, c := range h.proxies {
 			t.store.Set(c)
@@ -99,14 +99,14 @@ func (h *holder) hold(ctx context.Context) error {
 		}
 	}()
 	guard := panics.NewGuard(h.config.Log.Logger, nil)
-	t := &tenure{store: store, log: log, guard: guard, onEnd: func(f func()) func() bool { return context.AfterFunc(ctx, f) }}
+	t := &term{store: store, log: log, guard: guard, onEnd: func(f func()) func() bool { return context.AfterFunc(ctx, f) }}
 	h.setCurrent(t)
 	defer h.setCurrent(nil)
 	return reconnect(ctx, h.address, func() error { return serve(ctx, h.address, t) })
 }
 
-// tenure is the lease store from a takeover until the log is closed or lost.
-type tenure struct {
+// term is the lease store from a takeover until the log is closed or lost.
+type term struct {
 	store *lease.Memory
 	log   *valkeylog.Log
 	guard *panics.Guard
@@ -114,7 +114,7 @@ type tenure struct {
 }
 
 // execute answers a call. The error wraps lease.ErrNotReady if the caller should ask the next holder.
-func (t *tenure) execute(ctx context.Context, c call) (result, error) {
+func (t *term) execute(ctx context.Context, c call) (result, error) {
 	bound, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer t.onEnd(cancel)()
@@ -131,7 +131,7 @@ func (t *tenure) execute(ctx context.Context, c call) (result, error) {
 	return g, err
 }
 
-func (t *tenure) dispatch(ctx context.Context, c call) (r result, err error) {
+func (t *term) dispatch(ctx context.Context, c call) (r result, err error) {
 	defer t.guard.Recover(panics.Policy, "Choose", &err)
 	if c.Method == signs {
 		r.signs, err = t.store.Signs(ctx)
@@ -142,7 +142,7 @@ func (t *tenure) dispatch(ctx context.Context, c call) (r result, err error) {
 }
 
 // onLeases makes a call whose result fits into a grant.
-func (t *tenure) onLeases(ctx context.Context, c call) (lease.Grant, error) {
+func (t *term) onLeases(ctx context.Context, c call) (lease.Grant, error) {
 	switch c.Method {
 	case acquire:
 		return t.store.Acquire(ctx, c.Request)

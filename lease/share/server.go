@@ -22,7 +22,7 @@ const (
 // server answers the calls in the stream for as long as its connections last.
 type server struct {
 	address        *engine.Address
-	tenure         *tenure
+	term           *term
 	keys           *keyring
 	calls, replies *engine.Conn // two, because reading the stream blocks
 	fail           context.CancelCauseFunc
@@ -33,8 +33,8 @@ type server struct {
 }
 
 // serve answers calls until ctx ends or a connection fails.
-func serve(ctx context.Context, address *engine.Address, t *tenure) (err error) {
-	s := &server{address: address, tenure: t, running: map[callID]context.CancelFunc{}}
+func serve(ctx context.Context, address *engine.Address, t *term) (err error) {
+	s := &server{address: address, term: t, running: map[callID]context.CancelFunc{}}
 	s.keys, err = newKeyring()
 	if err != nil {
 		return err
@@ -112,7 +112,7 @@ func (s *server) start(ctx context.Context, c call) {
 
 func (s *server) answer(ctx context.Context, c call) {
 	received := time.Now()
-	switch g, err := s.tenure.execute(ctx, c); {
+	switch g, err := s.term.execute(ctx, c); {
 	case err == nil:
 		s.send(ctx, c, resultReply(g, received, s.keys, c.PublicKey))
 	case ctx.Err() != nil:

@@ -233,7 +233,7 @@ func (r *Route) Close() {
 	r.record.count(traffic.Canceled)
 	if r.session != nil {
 		r.router.sessions.leave(r.session)
-		r.session.rest()
+		r.session.releaseBetweenPages()
 	}
 }
 

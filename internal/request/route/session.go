@@ -104,7 +104,7 @@ func (s *Session) Report(client string, r lease.Report) error {
 	if l == nil {
 		return ErrNoLease
 	}
-	defer s.rest()
+	defer s.releaseBetweenPages()
 	if r.Outcome == lease.OK && counts.Reported == 0 { // the gateway has seen the page, and has reported it itself
 		return nil
 	}
@@ -122,9 +122,9 @@ func (s *Session) Report(client string, r lease.Report) error {
 	return err
 }
 
-// rest ends the lease of a session that takes turns, between two pages. Its next turn gets the same proxy, and its client may never
+// releaseBetweenPages ends the lease of a session that takes turns. Its next turn gets the same proxy, and its client may never
 // return.
-func (s *Session) rest() {
+func (s *Session) releaseBetweenPages() {
 	s.update(func() {
 		if s.pages.takesTurns && !s.pages.loading && s.routes.Load() == 0 {
 			s.current = nil
