@@ -37,7 +37,7 @@ const idlePerClient = 2
 const (
 	retries         = 3                // of a tunnel or request, each through another proxy
 	connectTimeout  = 10 * time.Second // for the TCP connection to a proxy
-	responseTimeout = 10 * time.Minute // for the header of a response, unless Config.Timeout is set
+	responseTimeout = 10 * time.Minute // for the header of a response and each pause in its body, unless Config.Timeout is set
 	expectTimeout   = time.Second      // for the site's answer to Expect, after which the body is sent
 )
 
@@ -171,9 +171,10 @@ func (p Port) validate(hasTokens bool) error {
 // routing returns the configuration of the request path. It buffers no response, which may be an endless stream.
 func (c Config) routing() route.Config {
 	dialTimeout, headerTimeout := cmp.Or(c.Timeout, DefaultTimeout), cmp.Or(c.Timeout, responseTimeout)
+	silence := max(headerTimeout, forward.IdleTimeout) // a long poll may send its header first
 	return route.Config{
 		Store: c.Store, Gateway: true, Retries: retries, Patient: c.Timeout == 0,
-		DialTimeout: dialTimeout, Timeout: forward.IdleTimeout, HeaderTimeout: max(headerTimeout, forward.IdleTimeout),
+		DialTimeout: dialTimeout, Timeout: silence, HeaderTimeout: silence,
 		ProxyTLS: &tls.Config{RootCAs: c.ProxyRoots}, Reuse: route.Reuse(c.Reuse), MaxIdle: idlePerClient * c.MaxConnections, Logger: c.Logger,
 		Base: &http.Transport{
 			DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {

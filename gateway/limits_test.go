@@ -60,18 +60,19 @@ func TestBodiesThatStallEnd(t *testing.T) {
 		request string
 		site    http.HandlerFunc
 		client  func(*conn)
+		limit   time.Duration
 	}{
 		"the site stops sending": {head("", get), func(w http.ResponseWriter, r *http.Request) {
 			http.NewResponseController(w).Flush()
 			silent(w, r)
-		}, func(c *conn) { io.Copy(io.Discard, c) }},
-		"the client stops reading": {head("", get), endless, func(c *conn) { http.ReadResponse(c.in, nil) }},
+		}, func(c *conn) { io.Copy(io.Discard, c) }, 10 * time.Minute},
+		"the client stops reading": {head("", get), endless, func(c *conn) { http.ReadResponse(c.in, nil) }, 5 * time.Minute},
 		"the client stops sending": {head("", "POST http://shop.test/", "Content-Length: 100000"), func(_ http.ResponseWriter, r *http.Request) {
 			io.Copy(io.Discard, r.Body)
 		}, func(c *conn) {
 			io.WriteString(c, "x")
 			io.Copy(io.Discard, c)
-		}},
+		}, 5 * time.Minute},
 	} {
 		t.Run(name, func(t *testing.T) {
 			virtual(t, func(f *fixture) {
@@ -79,8 +80,8 @@ func TestBodiesThatStallEnd(t *testing.T) {
 				client := f.open()
 				io.WriteString(client, c.request)
 				go c.client(client)
-				advance(5*time.Minute - time.Second)
-				f.equal("leases before five minutes", f.openLeases(), 1)
+				advance(c.limit - time.Second)
+				f.equal("leases before the limit", f.openLeases(), 1)
 				advance(5 * time.Second)
 				f.equal("leases afterwards", f.openLeases(), 0)
 			})
