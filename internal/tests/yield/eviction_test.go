@@ -27,7 +27,7 @@ func TestEviction(t *testing.T) {
 
 			quota := perWindow(100_000, 300)
 			_, quota.announce = anyOf(d, dialects())
-			friendly := crawl{seed: seed, answers: quota.behaviour(), url: d.url, header: d.header, sessions: d.sessions, job: 200}
+			friendly := crawl{seed: seed, answers: quota.behaviour(), url: d.url, header: d.header, sessions: d.sessions, job: 200, gateway: seed%2 == 0}
 			if got := runAlone(t, friendly); got.pages != friendly.job || got.refusals > 0 {
 				t.Errorf("%+v, want all %d pages", got, friendly.job)
 			}
