@@ -317,6 +317,36 @@ func turningAway(kind byte, payload ...byte) func(*tls.Conn) {
 	}
 }
 
+func TestSiteThatWantsHTTP2(t *testing.T) {
+	for name, otherwise := range map[string][]string{"by an alert": {"other"}, "by its first frame": nil} {
+		t.Run(name, func(t *testing.T) {
+			f := inspect(t)
+			refusing := f.siteTLS.Clone()
+			refusing.NextProtos = otherwise
+			f.siteTLS.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+				if slices.Contains(hello.SupportedProtos, "h2") {
+					return f.siteTLS, nil
+				}
+				return refusing, nil
+			}
+			f.rawSite(func(c *tls.Conn) {
+				if c.ConnectionState().NegotiatedProtocol == "h2" {
+					turningAway(1, 0x88)(c) // the header ":status: 200"
+				} else {
+					c.Write([]byte{0, 0, 0, 4, 0, 0, 0, 0, 0}) // SETTINGS
+				}
+			})
+			for further := range 2 {
+				resp := must(f.client(1, "").Get(shop))
+				resp.Body.Close()
+				f.equal("status", resp.StatusCode, http.StatusOK)
+				f.equal("connections", strings.Count(f.seen.String(), "CONNECT"), 2+further)
+			}
+			f.equal("reports", &f.store.reports, "")
+		})
+	}
+}
+
 func TestSiteThatWantsHTTP1(t *testing.T) {
 	resent := 1 // by net/http itself, after a protocol error
 	if slices.Contains(build.Default.ReleaseTags, "go1.27") {

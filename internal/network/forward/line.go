@@ -16,6 +16,9 @@ import (
 	"time"
 )
 
+// ErrHTTP2 means that a server has answered a request of HTTP/1.1 with a frame of HTTP/2.
+var ErrHTTP2 = errors.New("the server speaks only HTTP/2")
+
 // Line is a connection of HTTP/1.1 for requests without a body or an upgrade, one at a time. Unlike [http.Transport] it has no
 // goroutines: passing a request through those takes about a seventh of the CPU time of a page.
 type Line struct {
@@ -78,7 +81,7 @@ func (l *Line) exchange(req *http.Request) (*http.Response, error) {
 	}
 	_ = l.out.Flush() // the read fails too, but gets an alert or an answer that came before the reset
 	l.limit.N = l.maxHead
-	resp, err := l.readHead(req, trace)
+	resp, err := l.readHead(req, trace, reused)
 	switch {
 	case err != nil && l.limit.N == 0:
 		return nil, fmt.Errorf("the response headers exceeded %d bytes", l.maxHead)
@@ -93,7 +96,16 @@ func (l *Line) exchange(req *http.Request) (*http.Response, error) {
 }
 
 // readHead returns the final response.
-func (l *Line) readHead(req *http.Request, trace *httptrace.ClientTrace) (*http.Response, error) {
+func (l *Line) readHead(req *http.Request, trace *httptrace.ClientTrace, reused bool) (*http.Response, error) {
+	first, err := l.in.Peek(1)
+	switch {
+	case errors.Is(err, io.EOF):
+		return nil, io.ErrUnexpectedEOF
+	case err != nil:
+		return nil, err
+	case !reused && first[0] == 0: // the length of a short frame, which may never be followed by the end of a line
+		return nil, ErrHTTP2
+	}
 	for {
 		resp, err := http.ReadResponse(l.in, req)
 		switch {

@@ -127,17 +127,24 @@ func (x *Exchange) send(req *http.Request) {
 	x.took = x.Waited()
 }
 
-// roundTrip sends a request over the connection. A gateway turns to HTTP/1.1 if HTTP/2 fails, as its client would in a tunnel.
+// roundTrip sends a request over the connection. A gateway turns to HTTP/1.1 if HTTP/2 fails, as its client would in a tunnel. It turns to
+// HTTP/2 if the site speaks nothing else.
 func (x *Exchange) roundTrip(req *http.Request) (_ *http.Response, err error) {
 	if x.guarded {
 		defer x.pool.cfg.Guard.Recover(panics.Transport, "RoundTrip", &err)
 	}
 	resp, err := x.conn.roundTrip(x, req)
-	if err == nil || !x.pool.cfg.Gateway || !breaksHTTP2(err) {
+	switch {
+	case err == nil, !x.pool.cfg.Gateway:
 		return resp, err
-	}
-	x.pool.transports.avoidHTTP2(req.URL.Host)
-	if !demandsHTTP1(err) && !x.via.MayResend {
+	case x.needsHTTP1() && demandsHTTP2(err):
+		x.pool.transports.requireHTTP2(req.URL.Host)
+	case breaksHTTP2(err):
+		x.pool.transports.avoidHTTP2(req.URL.Host)
+		if !demandsHTTP1(err) && !x.via.MayResend {
+			return nil, err
+		}
+	default:
 		return nil, err
 	}
 	again := x.withBodyAgain(req)

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"net"
 	"net/http"
+
+	"github.com/proxyfleet/fleet/internal/network/forward"
 )
 
 // maxDials bounds the connections for one request. net/http would dial for ever if a site turns each stream away.
@@ -31,6 +33,11 @@ func isUnprocessed(err error) bool {
 
 // demandsHTTP1 reports whether a site has turned a request away because it came by HTTP/2.
 func demandsHTTP1(err error) bool { return Mentions(err, "HTTP_1_1_REQUIRED", "INADEQUATE_SECURITY") }
+
+// demandsHTTP2 reports whether a site has turned a request away because it came by HTTP/1.1.
+func demandsHTTP2(err error) bool {
+	return errors.Is(err, forward.ErrHTTP2) || Mentions(err, "tls: no application protocol")
+}
 
 // breaksHTTP2 reports whether a request that has failed may work with HTTP/1.1.
 func breaksHTTP2(err error) bool {

@@ -18,8 +18,8 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// http1Time is for how long a site gets HTTP/1.1 after its HTTP/2 has failed.
-const http1Time = time.Hour
+// versionTime is for how long a site gets one version of HTTP after the other has failed.
+const versionTime = time.Hour
 
 // ErrCertificateWanted keeps a site from serving a client that has a certificate as one that has none.
 var ErrCertificateWanted = errors.New("the gateway cannot present the certificate of its client")
@@ -29,6 +29,7 @@ type transports struct {
 	base      *http.Transport
 	custom    TLSTransport             // or nil
 	http1Only recent.Map[string, bool] // by the host of a URL
+	http2Only recent.Map[string, bool] // likewise
 	guard     *panics.Guard
 	probation *probation
 }
@@ -52,7 +53,7 @@ func (all *transports) standard(x *Exchange) *http.Transport {
 		t.TLSClientConfig.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return nil, ErrCertificateWanted }
 	}
 	switch {
-	case x.needsHTTP1(), all.http1Only.Get(req.URL.Host):
+	case x.needsHTTP1() && !all.http2Only.Get(req.URL.Host), all.http1Only.Get(req.URL.Host):
 		t.TLSNextProto, t.ForceAttemptHTTP2 = nil, false
 		t.TLSClientConfig.NextProtos = []string{"http/1.1"}
 	case t.TLSNextProto["h2"] != nil: // it would use the connections of the base, and of all other clones
@@ -63,7 +64,12 @@ func (all *transports) standard(x *Exchange) *http.Transport {
 
 // avoidHTTP2 makes the new connections to a host speak HTTP/1.1 for some time.
 func (all *transports) avoidHTTP2(host string) {
-	all.http1Only.Set(strings.Clone(host), true, http1Time, func(known bool) bool { return !known })
+	all.http1Only.Set(strings.Clone(host), true, versionTime, func(known bool) bool { return !known })
+}
+
+// requireHTTP2 makes the new connections to a host offer HTTP/2 for some time, also for clients of HTTP/1.1.
+func (all *transports) requireHTTP2(host string) {
+	all.http2Only.Set(strings.Clone(host), true, versionTime, func(known bool) bool { return !known })
 }
 
 // isCustom reports whether the caller's own transport sends a request.
