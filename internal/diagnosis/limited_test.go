@@ -15,7 +15,7 @@ import (
 	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
 )
 
-var drawnSites = flag.Int("sites", 8, "a third of the number of sites that TestScopeOfLimits draws")
+var drawnSites = flag.Int("sites", 48, "a third of the number of sites that TestScopeOfLimits draws")
 
 const blockText = "Verify you are human"
 
