@@ -86,3 +86,28 @@ func TestPageThatItsClientHasLeftIsNotCounted(t *testing.T) {
 		f.equal("pages", o.ledger.Summary().Total.Pages(), 0)
 	}, o.observe)
 }
+
+func TestAbandonedImageFailsUnlessItIsABrowsers(t *testing.T) {
+	for name, c := range map[string]struct {
+		header []string
+		failed int
+	}{
+		"script":                   {nil, 1},
+		"script, pasted header":    {[]string{"Sec-Fetch-Dest: document", "Referer: http://shop.test/"}, 1},
+		"browser":                  {[]string{"Sec-Fetch-Dest: image"}, 0},
+		"browser, URL without TLS": {[]string{"Accept: image/avif,image/webp,*/*", "Referer: http://shop.test/"}, 0},
+	} {
+		var o observer
+		virtual(t, func(f *fixture) {
+			f.proxy("a", silent)
+			conn := f.open()
+			go io.WriteString(conn, head("", get+"1.jpg", c.header...))
+			advance(5 * time.Second)
+			conn.Close()
+			advance(time.Second)
+			f.stop()
+			total := o.ledger.Summary().Total
+			f.equal(name, total.Requests-total.Successes, c.failed)
+		}, o.observe)
+	}
+}

@@ -3,7 +3,6 @@ package route
 import (
 	"net/http"
 	"path"
-	"slices"
 	"strings"
 	"time"
 
@@ -24,13 +23,13 @@ const (
 )
 
 // assetTable tells images, scripts, styles and fonts from documents and API calls, because sites limit only the latter as a rule. That
-// must be known before the answer. A browser says it. For other clients, the table goes by the earlier answers for URLs of the same
+// must be known before the answer. A browser says it. For other requests, the table goes by the earlier answers for URLs of the same
 // folder and extension, or else by the extension. The zero value is ready, and safe for concurrent use.
 type assetTable struct{ answers recent.Map[string, content] }
 
 func (t *assetTable) isAsset(req *http.Request) bool {
-	if destination := req.Header.Get("Sec-Fetch-Dest"); destination != "" {
-		return !slices.Contains([]string{"document", "iframe", "frame", "object", "embed", "empty"}, destination)
+	if isBrowserAsset(req) {
+		return true
 	}
 	if known := t.answers.Get(similarURLs(req)); known != unknownContent {
 		return known == assetContent
@@ -38,10 +37,23 @@ func (t *assetTable) isAsset(req *http.Request) bool {
 	return hasAssetExtension(req)
 }
 
+// isBrowserAsset reports whether a browser says that it loads a part of a page. No other destination is believed, because scripts
+// paste "document" onto all their requests. Browsers name none for http URLs, but still say what they accept as an image or a style.
+func isBrowserAsset(req *http.Request) bool {
+	switch req.Header.Get("Sec-Fetch-Dest") {
+	case "image", "script", "style", "font", "audio", "video", "track", "manifest", "worker", "sharedworker", "serviceworker":
+		return true
+	case "":
+		accept := req.Header.Get("Accept")
+		return req.URL.Scheme == "http" && req.Referer() != "" && (strings.HasPrefix(accept, "image/") || strings.HasPrefix(accept, "text/css"))
+	}
+	return false
+}
+
 // note learns from a response, and reports whether that is an asset. expected is the result of isAsset.
 func (t *assetTable) note(req *http.Request, resp *http.Response, expected bool) bool {
 	got := contentOf(resp)
-	if got == unknownContent || !isPage(resp) || req.Header.Get("Sec-Fetch-Dest") != "" {
+	if got == unknownContent || !isPage(resp) || isBrowserAsset(req) {
 		return expected
 	}
 	if key := similarURLs(req); expected != (got == assetContent) || got == pageContent {
