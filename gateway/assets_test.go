@@ -1,6 +1,7 @@
 package gateway_test
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"strings"
@@ -53,9 +54,10 @@ func (a assets) crawl(t *testing.T) (total traffic.Counts, waited time.Duration)
 func TestAssetsNeitherWaitForThePaceOfPagesNorHideIt(t *testing.T) {
 	alone, _ := assets{}.crawl(t)
 	for name, a := range map[string]assets{
-		"by Sec-Fetch-Dest": {10, "/a/%d", "", []string{"Sec-Fetch-Dest: image"}},
-		"by type":           {10, "/a/%d", "image/webp", nil},
-		"by extension":      {10, "/%d.css", "", nil},
+		"by Sec-Fetch-Dest":         {10, "/a/%d", "", []string{"Sec-Fetch-Dest: image"}},
+		"by type":                   {10, "/a/%d", "image/webp", nil},
+		"with a pasted destination": {10, "/%d.css", "", []string{"Sec-Fetch-Dest: document"}},
+		"by extension":              {10, "/%d.css", "", nil},
 	} {
 		if got, waited := a.crawl(t); waited > 0 || got.Assets != 401 || got.Pages() < alone.Pages()-1 {
 			t.Errorf("%s: %d assets have waited %v; got %d pages, and %d without assets", name, got.Assets, waited, got.Pages(), alone.Pages())
@@ -86,5 +88,52 @@ func TestAccessLogHasURLsOnlyIfAsked(t *testing.T) {
 			f.equal("the URL is logged", strings.Contains(o.lines.String(), `"url":"http://shop.test/a?b=1"`), asked)
 			f.equal("the path is logged", strings.Contains(o.lines.String(), "/a"), asked)
 		}, o.observe, func(c *gateway.Config) { c.LogURLs = asked })
+	}
+}
+
+// imageWait crawls pages with ten images each, at a site that limits its pages. It returns for how long the images of the last 20 pages have
+// waited. refuses decides on each image, by its proxy and its number.
+func imageWait(t *testing.T, imageHost string, refuses func(proxy string, number int) bool) (waited time.Duration) {
+	virtual(t, func(f *fixture) {
+		images := 0
+		for _, name := range []string{"a", "b", "c"} {
+			limiter := rate.NewLimiter(rate.Every(5*time.Second), 3)
+			f.proxy(name, f.relayTo(func(w http.ResponseWriter, r *http.Request) {
+				isImage := strings.HasPrefix(r.URL.Path, "/a/")
+				if isImage {
+					images++
+				}
+				if (isImage && refuses(name, images)) || (!isImage && !limiter.Allow()) {
+					w.WriteHeader(http.StatusTooManyRequests)
+				}
+			}))
+		}
+		for page := range 40 {
+			f.ask("", fmt.Sprint(get, "p/", page))
+			if page == 20 {
+				waited = 0
+			}
+			for i := range 10 {
+				waited += took(func() { f.ask("", fmt.Sprint("GET http://", imageHost, "/a/", 10*page+i), "Sec-Fetch-Dest: image") })
+			}
+		}
+	})
+	return waited
+}
+
+// At the pace of the pages, 200 images would wait for over five minutes.
+func TestAssetsKeepTheirPaceWithoutTheLimitOfThePages(t *testing.T) {
+	for _, first := range []int{3, 50, 88, 95, 150} {
+		if waited := imageWait(t, "shop.test", func(_ string, n int) bool { return n%100 == first%100 && n >= first }); waited > 0 {
+			t.Errorf("after a chance refusal of image %d, the images have waited %v", first, waited)
+		}
+	}
+	limiters := map[string]*rate.Limiter{}
+	waited := imageWait(t, "cdn.shop.test", func(proxy string, _ int) bool {
+		limiters[proxy] = cmp.Or(limiters[proxy], rate.NewLimiter(2, 10))
+		return !limiters[proxy].Allow()
+	})
+	if waited > 2*time.Minute {
+		t.Errorf("at a CDN with a limit of its own, the images have waited %v", waited)
 	}
 }

@@ -12,7 +12,8 @@ import (
 
 // A limit holds only where it was seen, so a target has parts. Each is a site of its own here, and has its own pace in the store.
 // Sections that state the same quota form a part (resource.go). Of the others, assets form one and pages another, until refusals single out a host or a
-// section: that keeps the part with what it has learned, and the other requests move to a new one until they are refused too.
+// section: that keeps the part with what it has learned, and the other requests move to a new one until they are refused too. Assets that are limited on the
+// host of the pages join those (assets.go).
 
 // provenAfter is how many refusals prove a reach. It doubles each time that other requests turn out to be limited too.
 const provenAfter = 8
@@ -71,7 +72,10 @@ func (v *Visit) part(now time.Time) string {
 // group returns the part of a request before any reach divides it, and reports whether that is the part of a stated quota.
 func (v *Visit) group(now time.Time) (name string, stated bool) {
 	name, stated = v.h.quotas.part(v.quotaPlace(), now)
-	if v.asset && !stated {
+	if !v.asset || stated {
+		return name, stated
+	}
+	if pages := v.target.site(name, now); pages == nil || !pages.assets.has(v.host) {
 		name = limit.AssetPart
 	}
 	return name, stated
@@ -120,6 +124,7 @@ func (v *Visit) useSite(part string, now time.Time) *site {
 
 // adjustReach narrows or widens the reach of a limit after an answer. It returns the confirmed refusals, each with its part.
 func (v *Visit) adjustReach(a Answer, confirmed []Refusal, now time.Time) []Refusal {
+	v.placeAssets(a, confirmed, now)
 	name, stated := v.group(now)
 	s := v.target.site(name, now)
 	if stated || s == nil {

@@ -38,6 +38,7 @@ type site struct {
 	interval        time.Duration // at which its last refusal has come
 	initialInterval time.Duration // that before any confirmation, which is a rule's or was learned elsewhere
 
+	assets           joinedAssets
 	canary           canary
 	caution          caution
 	usual            usual

@@ -85,7 +85,7 @@ func (r *refusal) report() Refusal {
 }
 
 // isThrottled reports whether it is an answer that rate limiters give.
-func (r *refusal) isThrottled() bool { return r.Kind == classify.Limited || r.Overloaded }
+func (r Refusal) isThrottled() bool { return r.Kind == classify.Limited || r.Overloaded }
 
 // deniesNewAddress reports whether it is the denial of an address that was never served. Sites block whole countries and networks from the
 // start, which says nothing about any other address. TestBlockedNewAddressesAreNoSteadyLimit fails without it.
