@@ -85,7 +85,10 @@ func TestPlainBodies(t *testing.T) {
 // A response is passed on as it arrives, so one that breaks off is not repeated and must not look complete.
 func TestPlainStream(t *testing.T) {
 	virtual(t, func(f *fixture) {
-		f.proxy("a", func(w http.ResponseWriter, _ *http.Request) {
+		f.proxy("a", func(w http.ResponseWriter, r *http.Request) {
+			if r.Method == http.MethodConnect {
+				return
+			}
 			for range 3 {
 				io.WriteString(w, "x")
 				http.NewResponseController(w).Flush()
@@ -101,7 +104,8 @@ func TestPlainStream(t *testing.T) {
 		body, err := io.ReadAll(c.resp.Body)
 		f.equal("body", string(body), "xxx")
 		f.equal("error", err, io.ErrUnexpectedEOF)
-		f.equal("requests to proxies", &f.seen, "a GET shop.test")
+		const check = ", a CONNECT shop.test:80" // after 25, 50, 100 and 200 seconds, and in no later pause
+		f.equal("requests to proxies", &f.seen, "a GET shop.test"+strings.Repeat(check, 4))
 	})
 }
 

@@ -98,8 +98,8 @@ func TestFourAttempts(t *testing.T) {
 		for name := range strings.FieldsSeq("a b c d e") {
 			f.proxy(name, silent)
 		}
-		last := map[string]time.Duration{connect: gateway.DefaultTimeout, get: 10 * time.Minute}[request] // the site may be slow
-		f.equal("time", took(func() { f.equal("answer", f.ask("", request), "504 d") }), 3*gateway.DefaultTimeout+last)
+		want := map[string]string{connect: "2m0s", get: "2m15s"}[request] // a request ends after the check of its proxy
+		f.equal("time", took(func() { f.equal("answer", f.ask("", request), "504 d") }), want)
 		f.equal("reports", &f.store.reports, "")
 	})
 }

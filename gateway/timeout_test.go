@@ -44,7 +44,7 @@ func TestSlowAnswerIsAwaited(t *testing.T) {
 		eachVersionVirtually(t, func(v visitor) {
 			requests := v.slowSite(d)
 			v.equal("page", v.read(v.Get(shop+"report")).body, "report")
-			v.equal("requests", requests.Load(), 1)
+			v.equal("requests", requests.Load(), 2)
 			v.equal("reports", &v.store.reports, "")
 		})
 	}
@@ -54,10 +54,10 @@ func TestDefaultTimeoutEndsTheRequest(t *testing.T) {
 	eachVersionVirtually(t, func(v visitor) {
 		requests := v.slowSite(time.Hour)
 		var c *conn
-		v.equal("time", took(func() { c = v.read(v.Get(shop + "report")) }).Round(time.Second), 10*time.Minute)
+		v.equal("time", took(func() { c = v.read(v.Get(shop + "report")) }).Round(time.Second), "10m30s")
 		v.equal("status", c.resp.StatusCode, http.StatusGatewayTimeout)
 		v.contains(c.body, "--gateway-timeout")
-		v.equal("requests", requests.Load(), 1)
+		v.equal("requests", requests.Load(), 2)
 	})
 }
 
@@ -73,7 +73,7 @@ func TestSlowPlainAnswerIsAwaited(t *testing.T) {
 	virtual(t, func(f *fixture) {
 		requests := f.slowSite(2 * time.Minute)
 		f.equal("page", f.ask("", get+"report?id=1").body, "report")
-		f.equal("requests", requests.Load(), 1)
+		f.equal("requests", requests.Load(), 2)
 	})
 }
 

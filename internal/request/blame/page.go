@@ -9,6 +9,9 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
+// A series of unanswered attempts counts only beyond passingFactor times the longest that has passed by itself, or maxPassing.
+const passingFactor, maxPassing = 3, 3
+
 // Page is the part of a history that concerns one URL, or one destination of tunnels.
 type Page struct {
 	h      *History
@@ -45,8 +48,11 @@ type urlState struct {
 
 // targetState is what the recorded requests have shown about a target.
 type targetState struct {
-	served   uint64   // the last request that succeeded
-	failing  bool     // a request has failed since
+	served  uint64 // the last request that succeeded
+	failing bool   // a request has failed since
+
+	// passing is the longest series of unanswered attempts that a page through the same proxy has ended lately, up to maxPassing.
+	passing  entry[int]
 	suspects []string // proxies whose last attempt failed without proof of their fault
 	limited  []string // proxies whose last answer was a rate limit that needed no proof, as under a fixed pace
 }
@@ -94,13 +100,16 @@ func (p Page) Recall(proxy string) Past {
 	defer p.unlock()
 	pair := h.pairs.get(proxyKey{proxy, p.target.id}, now)
 	url, t := h.urls.get(p.url, now), p.target.state.get(now)
+	// Some sites drop connections or break off bodies at every proxy, and then short series are chance.
+	// TestSiteThatBreaksOffCostsNoProxyItsPlace in package route fails without this.
+	unanswered := max(pair.unanswered-passingFactor*t.passing.get(now), 0)
 	sameURL := pair.last.url == p.url && url.served > pair.last.request
-	anyURL := pair.unanswered+1 >= anyURLAfter && t.served > pair.last.request
+	anyURL := unanswered+1 >= anyURLAfter && t.served > pair.last.request
 	return Past{
 		Fetched:          h.fetched.get(proxyKey{proxy, p.url}, now),
 		ServedElsewhere:  (sameURL || anyURL) && !url.broken,
 		ServedTarget:     pair.served,
-		Unanswered:       pair.unanswered,
+		Unanswered:       unanswered,
 		ForbiddenURLs:    len(p.otherForbidden(pair, t)),
 		UnreachedTargets: len(without(h.unreached.get(proxy, now), p.target.name)),
 	}
@@ -136,7 +145,11 @@ func (p Page) Record(attempts []Attempt) {
 }
 
 func (p Page) recordSuccess(proxy string, t *targetState, now time.Time) {
-	p.h.pairs.put(proxyKey{proxy, p.target.id}, pairState{served: true}, now)
+	key := proxyKey{proxy, p.target.id}
+	if series := min(p.h.pairs.get(key, now).unanswered, maxPassing); series > 0 && series >= t.passing.get(now) {
+		t.passing = entry[int]{value: series, expires: now.Add(seriesMemory)}
+	}
+	p.h.pairs.put(key, pairState{served: true}, now)
 	p.h.fetched.put(proxyKey{proxy, p.url}, true, now)
 	p.h.unreached.delete(proxy)
 	t.suspects = without(t.suspects, proxy)
@@ -167,8 +180,9 @@ func (p Page) recordFailure(a Attempt, fault lease.Outcome, f failure, t *target
 
 // tallyRequest applies the attempts of a request to its URL and its target, and counts the failures that the URL may have caused.
 func tallyRequest(attempts []Attempt, request uint64, url *urlState, t *targetState) (failures int) {
-	for _, a := range attempts {
+	for i, a := range attempts {
 		switch e := a.Kind; {
+		case e == classify.Unanswered && !a.Rotating && i > 0 && attempts[i-1].Proxy == a.Proxy: // a new connection is no comparison
 		case e == classify.Served:
 			*url = urlState{served: request}
 			t.served, t.failing = request, false

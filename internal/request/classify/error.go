@@ -33,6 +33,7 @@ type Error struct {
 	kind        Kind
 	sign        dial.Sign
 	shed        bool // as in Result
+	brokeOff    bool // likewise
 	unsent      bool // the proxy has kept the request from the site
 	inTunnel    bool
 	needsTunnel bool
@@ -49,6 +50,9 @@ func (e *Error) Kind() Kind { return e.kind }
 
 // VendorError returns the sign of a vendor's own error, or "", and reports whether that has come inside a tunnel.
 func (e *Error) VendorError() (_ dial.Sign, inTunnel bool) { return e.sign, e.inTunnel }
+
+// BrokeOff reports whether the body of a response has ended early or stalled, and not because of the client or the fleet.
+func (e *Error) BrokeOff() bool { return e.brokeOff }
 
 // NeedsTunnel reports whether the site fails in the same way through every proxy, and may work without TLS inspection. Doing says why.
 func (e *Error) NeedsTunnel() bool { return e.needsTunnel }
@@ -95,7 +99,9 @@ func responseError(by string, shed bool) *Error {
 	return &Error{By: by, Doing: "waiting for the response", kind: Unanswered, shed: shed}
 }
 
-func bodyError() *Error { return &Error{By: Target, Doing: "reading the body", kind: SiteError} }
+func bodyError() *Error {
+	return &Error{By: Target, Doing: "reading the body", kind: SiteError, brokeOff: true}
+}
 
 // isCutOff reports whether a connection has ended or fallen silent, as opposed to carrying something wrong.
 func isCutOff(err error) bool {

@@ -85,6 +85,8 @@ type Result struct {
 	MaybeProcessed bool
 	// Shed reports whether it has failed in a way by which sites shed load without saying so: a bare 503, a reset or silence.
 	Shed bool
+	// BrokeOff reports whether the body has ended early or stalled. The site or the proxy may be the cause.
+	BrokeOff bool
 	// Declared reports whether the caller has named the outcome, so that no comparison is needed.
 	Declared bool
 
@@ -99,6 +101,14 @@ type Result struct {
 	VendorError dial.Sign
 	// DeadExit reports whether the proxy rotates, and the exit of this attempt may be the cause of its failure.
 	DeadExit bool
+}
+
+// ForProxy returns the kind by which the proxy is compared with others. A body that breaks off is no better than no answer.
+func (r Result) ForProxy() Kind {
+	if r.BrokeOff && r.Kind == SiteError {
+		return Unanswered
+	}
+	return r.Kind
 }
 
 // Overloaded reports whether the status is 503. Sites use that for limits and outages alike, so its Retry-After is only a guess.
@@ -119,6 +129,9 @@ func Late(stage upstream.Stage, rotating bool) Result {
 
 // Silence returns the result of an attempt whose client has given up after waiting for long.
 func Silence() Result { return Result{Kind: Unanswered, Shed: true} }
+
+// BrokenOff returns the result of a page whose body has broken off while the client was reading it.
+func BrokenOff() Result { return Result{Kind: SiteError, BrokeOff: true} }
 
 // Tunnel returns the result of a tunnel that the proxy has opened. The answer is encrypted, so any byte of the site is a success.
 func Tunnel(answered bool) Result {

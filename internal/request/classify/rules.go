@@ -211,6 +211,11 @@ func (r *Rules) Explain(f *upstream.Failure) *Error {
 		e = &Error{By: Client, Doing: "reading the body of the request"}
 	case upstream.Panic:
 		e = &Error{By: Client, Doing: "calling its transport"}
+	case upstream.SilentProxy:
+		e = responseError(Proxy, false)
+		if f.Stage == upstream.Receiving {
+			e = bodyError()
+		}
 	case upstream.Dial:
 		e = r.dialError(f.Err)
 	case upstream.Network:
@@ -269,7 +274,7 @@ func (r *Rules) networkError(stage upstream.Stage, err error) *Error {
 func (r *Rules) Failure(e *Error, sent bool) Result {
 	sent = sent && !e.unsent
 	result := Result{
-		Kind: e.kind, Verdict: VerdictOnFailure(e.By), Sent: sent, Shed: e.shed, VendorError: e.sign,
+		Kind: e.kind, Verdict: VerdictOnFailure(e.By), Sent: sent, Shed: e.shed, BrokeOff: e.brokeOff, VendorError: e.sign,
 		MaybeProcessed: sent && e.Status/100 != 4 && e.sign == "",
 		DeadExit:       r.Rotating && e.kind == Unanswered && (e.sign == "" || e.sign == dial.NoExit),
 	}

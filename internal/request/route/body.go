@@ -6,6 +6,7 @@ import (
 	"io"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 // streamedBody is a body that is still arriving. Its transfer ends when it is read to the end or closed.
@@ -48,6 +49,7 @@ func (b *streamedBody) Read(p []byte) (n int, err error) {
 		return 0, b.err
 	}
 	b.setIdle(false)
+	began := time.Now()
 	cleanAfterPanic(func() { n, err = b.r.Read(p) }, b.x.abort)
 	b.setIdle(true)
 	b.unread.Add(-int64(n))
@@ -58,9 +60,18 @@ func (b *streamedBody) Read(p []byte) (n int, err error) {
 		failure := b.x.explain(err)
 		b.x.describe(failure)
 		b.err = b.x.rules.Export(failure)
-		b.endEarly(broken)
+		b.endEarly(b.endingBy(failure, time.Since(began)))
 	}
 	return n, b.err
+}
+
+// endingBy returns how the body ends by the failure of a read that has taken some time. An endless body has no other end.
+func (b *streamedBody) endingBy(failure *Error, took time.Duration) ending {
+	waitedInVain := failure.By == Client && took >= givenUpAfter
+	if (failure.BrokeOff() || waitedInVain) && !isEndless(b.x.resp) {
+		return cutOff
+	}
+	return broken
 }
 
 func (b *streamedBody) Close() error {

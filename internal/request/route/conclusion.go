@@ -57,20 +57,23 @@ type conclusion struct {
 	abort    func() // ends the body
 
 	grace     time.Duration // as in reviews; 0 if the result is final
-	deferred  history.End   // that the history gets after the grace period
+	deferred  history.End   // that the history gets at the end of the body, or after the grace period
+	defers    bool          // the history has not had it at the beginning
 	ended     time.Time     // of the body
 	undecided atomic.Bool   // until the first of the crawler's report and the end of the grace period
 	reported  atomic.Bool
 }
 
-// begin tells the history how the request has ended, unless that must wait.
+// begin tells the history how the request has ended, unless that must wait. Only the end of its body shows that a proxy has brought a page.
 func (c *conclusion) begin(end history.End) {
-	if c.grace == 0 {
+	p := c.reply
+	isPage := p.attempt.result.Kind == classify.Served && p.resp != nil && !isEndless(p.resp)
+	if c.grace == 0 && !isPage {
 		c.judge.reporter.visit.End(end)
 		return
 	}
-	c.deferred = end
-	c.undecided.Store(true)
+	c.deferred, c.defers = end, true
+	c.undecided.Store(c.grace > 0)
 }
 
 // end is called once, at the end of the body. It releases the lease.
@@ -82,12 +85,18 @@ func (c *conclusion) end(how ending) {
 	}
 	c.record.count(c.reply.resultAfter(how, c.gateway))
 	c.ended = time.Now()
-	if c.grace > 0 {
+	switch {
+	case c.defers && how == cutOff:
+		c.endCutOff()
+		return
+	case c.grace > 0:
 		a.release()
 		time.AfterFunc(c.grace, func() { c.endGrace(how) })
 		return
+	case c.defers:
+		reporter.visit.End(c.deferred)
 	}
-	if how != broken && reporter.provesPace(a) {
+	if !how.isBroken() && reporter.provesPace(a) {
 		reporter.report(a, lease.OK)
 	}
 	a.release()
@@ -95,6 +104,16 @@ func (c *conclusion) end(how ending) {
 	if a.result.Kind == classify.Redirected { // the next request needs room on the same proxy
 		reporter.visit.Settle()
 	}
+}
+
+// endCutOff has the attempt compared as one without an answer. The client has a part of the body, so there is no retry.
+func (c *conclusion) endCutOff() {
+	a, earlier := c.reply.attempt, c.deferred
+	defer a.release()
+	c.undecided.Store(false)
+	earlier.Attempts = earlier.Attempts[:len(earlier.Attempts)-1]
+	c.judge.reporter.visit.End(earlier)
+	c.revise(context.WithoutCancel(c.reply.request.Context()), a.revised(classify.BrokenOff()))
 }
 
 // endGrace tells history and store what the page was. Block pages wait as long as the others, or they would seem to come in a row.
@@ -108,7 +127,7 @@ func (c *conclusion) endGrace(how ending) {
 	}
 	reporter.visit.Weigh(ctx, c.judge.answer(a, a.result, c.record.attempts.retries))
 	reporter.visit.End(c.deferred)
-	if how != broken {
+	if !how.isBroken() {
 		reporter.report(a, lease.OK)
 	}
 	reporter.visit.Close()

@@ -1,9 +1,11 @@
 package route
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -13,13 +15,20 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
+// minCopyAfter is the time without an answer after which a request of a patient router gets a copy, whatever it may name. Its
+// connection is then more likely dead than its page slow.
+const minCopyAfter = 30 * time.Second
+
 // hedge runs a request through a second proxy when the first is late. The late transfers go on beside the new one, because only the
 // first answer shows whether the address was slow or the page. The client gets that answer, and the others are canceled.
 //
 // It decides which requests are hedged, and how many copies the site may receive. The history suggests the time, from the usual answers
 // of the site, and roundTrip.hedgeAfter keeps a sticky session from a second address. The zero value has no late transfer.
+//
+// A transfer that stays silent for far longer gets one more copy, on a new connection. That may use the same proxy.
 type hedge struct {
 	late     []*transfer
+	hasCopy  bool            // a late transfer has been silent
 	answered context.Context // ends when winner is set
 	announce context.CancelFunc
 	winner   *atomic.Pointer[transfer]
@@ -28,7 +37,7 @@ type hedge struct {
 // patience returns the time after which a transfer is late, or 0 if it is not hedged. lateAfter is what the history suggests, or 0.
 func (h *hedge) patience(x *transfer, lateAfter time.Duration) time.Duration {
 	switch a := x.attempt; {
-	case x.rules.Custom != nil, !mayOverlap(x.request), a.followsRedirect && !a.rotating:
+	case h.hasCopy, x.rules.Custom != nil, !mayOverlap(x.request), a.followsRedirect && !a.rotating:
 		return 0
 	case !a.rotating:
 		return lateAfter << len(h.late)
@@ -42,6 +51,8 @@ func (h *hedge) patience(x *transfer, lateAfter time.Duration) time.Duration {
 // So by default only a request that can hardly name such state is sent twice.
 func (h *hedge) permits(req *http.Request, repeat lease.Repeat) permits {
 	switch {
+	case h.hasCopy: // it is the last hedged request, and only retries follow it
+		return nil
 	case len(h.late) > 0:
 		return h.late[0].gate.permits
 	case repeat == lease.RepeatGET, repeat == lease.RepeatPOST:
@@ -57,7 +68,7 @@ func (h *hedge) start(x *transfer, body io.ReadCloser, lateAfter time.Duration) 
 	patience := h.patience(x, lateAfter)
 	h.leaveBehind(x)
 	x.gate.permits = h.permits(x.request, x.attempt.repeat)
-	x.send(body, patience > 0 || len(h.late) > 0 || x.doubtAfter() > 0)
+	x.send(body, patience > 0 || len(h.late) > 0 || mayCopy(x))
 	return patience
 }
 
@@ -92,15 +103,69 @@ func (h *hedge) first(x *transfer, patience time.Duration) *transfer {
 	}
 }
 
-// markLate gives an attempt the result of being late, which is no refusal yet. It reports whether another copy may be sent.
-func (h *hedge) markLate(x *transfer) bool {
-	if x.gate.permits.areTaken() {
-		return false
+// awaitSilence returns the first transfer whose request has had no answer for some time. It returns nil as soon as x is done, a late
+// transfer wins, or none is running. x may be nil.
+func (h *hedge) awaitSilence(x *transfer, after time.Duration) *transfer {
+	var done <-chan struct{}
+	if x != nil {
+		done = x.exchange.Done()
 	}
+	for {
+		oldest, waited := h.longestWaiting(x)
+		if oldest == nil || waited >= after {
+			return oldest
+		}
+		select {
+		case <-done:
+			return nil
+		case <-h.done():
+			return nil
+		case <-oldest.exchange.Done():
+		case <-time.After(after - waited):
+		}
+	}
+}
+
+// longestWaiting returns the running transfer that has waited longest for an answer, or nil. One that has not sent its request has not
+// waited. x is the current transfer, or nil.
+func (h *hedge) longestWaiting(x *transfer) (oldest *transfer, waited time.Duration) {
+	consider := func(other *transfer) {
+		if other == nil || !other.isRunning() {
+			return
+		}
+		var d time.Duration
+		if other.exchange.Sent() {
+			d = other.exchange.Waited()
+		}
+		if oldest == nil || d > waited {
+			oldest, waited = other, d
+		}
+	}
+	for _, late := range h.late {
+		consider(late)
+	}
+	consider(x)
+	return oldest, waited
+}
+
+// isRunning reports whether a late transfer may still get its answer.
+func (h *hedge) isRunning() bool { return slices.ContainsFunc(h.late, (*transfer).isRunning) }
+
+// markLate gives an attempt the result of being late, which is no refusal yet.
+func markLate(x *transfer) {
 	a := x.attempt
 	a.late, a.pending = true, true
 	a.setResult(classify.Late(x.exchange.Stage(), a.rotating))
-	return true
+}
+
+// markSilent notes that a late transfer gets a copy. A reused connection may have died while it was idle, which shows nothing about the
+// site or the proxy.
+func (h *hedge) markSilent(x *transfer) {
+	h.hasCopy = true
+	x.attempt.silent = true
+	if x.exchange.Reused() {
+		x.attempt.result = classify.Result{}
+	}
 }
 
 // add lets a late transfer go on in the background.
@@ -149,8 +214,13 @@ func (h *hedge) until(ctx context.Context) (context.Context, context.CancelFunc)
 	}
 }
 
-// awaitWinner waits for the late transfers. It returns the first with a response, or nil if all have failed.
-func (h *hedge) awaitWinner() *transfer {
+// awaitWinner waits for the late transfers. It returns the first with a response, or nil if all have failed or the oldest has waited for
+// longer than the patience. A patience of 0 has no end.
+func (h *hedge) awaitWinner(patience time.Duration) *transfer {
+	var overdue <-chan time.Time
+	if _, waited := h.longestWaiting(nil); patience > 0 && h.isRunning() {
+		overdue = time.After(max(patience-waited, time.Nanosecond))
+	}
 	for _, x := range h.late {
 		select {
 		case <-x.exchange.Done():
@@ -158,6 +228,8 @@ func (h *hedge) awaitWinner() *transfer {
 				return x
 			}
 		case <-h.done():
+			return h.winner.Load()
+		case <-overdue:
 			return h.winner.Load()
 		}
 	}
@@ -177,16 +249,32 @@ func (h *hedge) prefer(winner, latest *transfer) {
 	h.cancel(winner)
 }
 
-// settle applies the result of a transfer to the late ones. They count as unanswered only if it has got the page before it was late itself.
+// settle applies the result of a transfer to the late ones. They count as unanswered only if it has got the page before it was late itself,
+// or if it is a copy that their own proxy has given no connection.
 func (h *hedge) settle(x *transfer, result classify.Result, lateAfter time.Duration) {
+	if x.attempt.repeatsLogin() && cannotConnect(x, result) {
+		h.cancel(nil)
+		return
+	}
 	served := result.Kind.Succeeded() && result.Status < http.StatusBadRequest
 	if !served && !x.gate.isOnlySender() {
 		return
+	}
+	if h.hasCopy {
+		lateAfter = cmp.Or(lateAfter, givenUpAfter)
 	}
 	if !served || result.Took >= lateAfter {
 		h.excuse()
 	}
 	h.cancel(nil)
+}
+
+// cannotConnect reports whether the proxy of a transfer is gone. One that turns a connection down may only be at its limit.
+func cannotConnect(x *transfer, result classify.Result) bool {
+	if x.failure == nil || x.failure.By == Client {
+		return false
+	}
+	return x.attempt.proxySilent || (!result.Sent && (TimedOut(x.failure) || result.Kind == classify.Unusable) && x.failure.Status == 0)
 }
 
 // excuse notes that the late transfers were no slower than the page is.
@@ -208,6 +296,19 @@ func (h *hedge) cancel(except *transfer) {
 		h.announce()
 	}
 	*h = hedge{}
+}
+
+// mayCopy reports whether a transfer that stays silent may get a copy. Without Config.Patient it times out, and is retried.
+func mayCopy(x *transfer) bool {
+	return x.sender.cfg.Patient && x.attempt.mayResend && mayOverlap(x.request)
+}
+
+// copyAfter returns the time after which a request is silent. lateAfter is as in [hedge.patience], and leaves a hedged request its time.
+func copyAfter(lateAfter time.Duration) time.Duration { return max(minCopyAfter, lateAfter*3/2) }
+
+// saysBusy reports whether a site may have given an answer because it is still working on another copy of the request.
+func saysBusy(r classify.Result) bool {
+	return r.Throttled() || r.Status == http.StatusConflict || r.Status == http.StatusLocked || r.Status == http.StatusTooEarly
 }
 
 // mayOverlap reports whether a site may work on a request twice concurrently, and is expected to answer it immediately.

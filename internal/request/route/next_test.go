@@ -61,7 +61,9 @@ func TestNext(t *testing.T) {
 		"session, challenge":             {facts{Result: result{Kind: challenged}, session: true}, elsewhere},
 		"session, challenge with cookie": {facts{Result: result{Kind: challenged}, session: true, credentials: true}, finish},
 		"session, not sent":              {facts{Result: result{Kind: unanswered}, session: true}, elsewhere},
-		"session, unanswered":            {facts{Result: result{Kind: unanswered, MaybeProcessed: true}, session: true}, finish},
+		"session, unanswered":            {facts{Result: result{Kind: unanswered, MaybeProcessed: true}, session: true}, again},
+		"session, proxy's 502":           {facts{Result: result{Kind: unanswered, MaybeProcessed: true, Status: 502}, session: true}, finish},
+		"session, silent twice":          {facts{Result: result{Kind: unanswered, MaybeProcessed: true}, session: true, afterSilence: true}, finish},
 		"session, unanswered again":      {facts{Result: result{Kind: unanswered, MaybeProcessed: true}, session: true, doubted: true}, elsewhere},
 
 		"vendor, ban":                {facts{Result: result{Kind: forbidden}, rotating: true, fault: lease.Banned}, again},

@@ -40,6 +40,8 @@ func (o *observer) observe(p *reply, how ending, got progress) {
 	switch {
 	case !o.meter.Observes():
 	case p.origin.isCanary && p.origin.credentials: // the canary had none, so its success would hide a locked account
+	case how == cutOff, p.attempt.result.BrokeOff:
+		o.observeUnanswered(p.attempt, traffic.Failed)
 	case p.resp != nil:
 		o.observeResponse(p, suspect)
 	default:
@@ -55,6 +57,9 @@ func (o *observer) observeNoResponse(p *reply, got progress) {
 		o.observeUnanswered(a, traffic.Failed)
 	case a.late && !p.last:
 		o.observeUnanswered(a, traffic.Canceled)
+		if a.result.Kind == classify.Unanswered { // another attempt has shown that the page is not slow
+			o.observeUnanswered(a, traffic.Failed)
+		}
 	}
 }
 

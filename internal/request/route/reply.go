@@ -127,18 +127,21 @@ type ending int
 const (
 	complete ending = iota
 	closedEarly
-	broken
+	broken // by the client or the fleet
+	cutOff // by the proxy or the site, which may also have stalled until the client left
 )
+
+func (e ending) isBroken() bool { return e == broken || e == cutOff }
 
 // resultAfter returns how a request counts that ends with this reply. A gateway's client that leaves early has not had its page.
 func (p *reply) resultAfter(how ending, gateway bool) traffic.Result {
 	result := &p.attempt.result
 	switch upgraded := result.Status == http.StatusSwitchingProtocols; {
-	case how != broken && result.Match != "":
+	case !how.isBroken() && result.Match != "":
 		return traffic.Forbidden
 	case how == closedEarly && gateway && result.Kind == classify.Served && !upgraded:
 		return traffic.Canceled
-	case how != broken, p.failure != nil, upgraded:
+	case !how.isBroken(), p.failure != nil, upgraded:
 		return resultFor(result.Kind)
 	case p.request.Context().Err() != nil:
 		return traffic.Canceled

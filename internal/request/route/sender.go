@@ -28,6 +28,7 @@ func (s *sender) via(request *Request, a *attempt) upstream.Via {
 	via := upstream.Via{
 		Proxy: a.proxy, Lease: &a.lease.Lease, Client: request.Client, Session: request.Session, Address: request.Address,
 		TunnelTimeout: a.exitPatience, MayResend: a.mayResend, Certified: request.Certified,
+		NewConnection: a.afterSilence, CheckFirst: a.repeatsLogin(),
 	}
 	if s.limits != nil {
 		via.Allowance = s.limits.Allowance(a.proxy, a.flow.Key.Country)

@@ -131,15 +131,18 @@ func TestTunnelsLeaveBrokenProxy(t *testing.T) {
 }
 
 func TestRequestsLeaveBrokenProxy(t *testing.T) {
-	for _, broken := range []http.HandlerFunc{status(502), status(504), silent} {
+	for _, c := range []struct {
+		broken   http.HandlerFunc
+		requests int // for two attempts
+	}{{status(502), 2}, {status(504), 2}, {silent, 1}} {
 		eachFront(t, func(f *rig) {
-			f.proxy("a", broken)
+			f.proxy("a", c.broken)
 			f.working("b", "c")
-			for range 2 {
+			for range c.requests {
 				f.get(shop("s"))
 			}
 			f.equal("requests through other proxies", &f.seen, "")
-			f.equal("the third answer", f.get(shop("s")), "200 b")
+			f.equal("the answer after the third attempt", f.get(shop("s")), "200 b")
 			f.equal("the next answer", f.get(shop("s")), "200 b")
 			f.equal("faults", &f.store.faults, "a unreachable shop.test")
 			f.equal("leases of the broken proxy", f.store.Active("default/a"), 0)

@@ -2,16 +2,13 @@ package route
 
 import (
 	"bytes"
-	"cmp"
+	"errors"
 	"io"
-	"net"
 	"net/http"
 	"strconv"
 	"strings"
 	"sync"
-	"time"
 
-	"github.com/proxyfleet/fleet/internal/network/dial"
 	"github.com/proxyfleet/fleet/internal/request/blockpage"
 	"github.com/proxyfleet/fleet/internal/request/classify"
 	"github.com/proxyfleet/fleet/internal/request/upstream"
@@ -20,9 +17,6 @@ import (
 
 // maxDrained is the size of the largest error page that is read before it is classified.
 const maxDrained = 16 << 10
-
-// proxyCheckTime is how long a proxy gets to show that it is at work.
-const proxyCheckTime = 5 * time.Second
 
 // withheld replaces a body that quotes the login of the proxy.
 const withheld = "proxyfleet withholds this answer, because it quotes the login of the proxy\n"
@@ -40,26 +34,14 @@ type transfer struct {
 
 func (x *transfer) send(body io.ReadCloser, background bool) { x.exchange.Send(body, background) }
 
-// doubtAfter returns the time after which a transfer may be stuck in its proxy, or 0.
-func (x *transfer) doubtAfter() time.Duration {
-	if cfg := x.sender.cfg; cfg.Patient && x.attempt.mayResend && mayOverlap(x.request) {
-		return cfg.DialTimeout - proxyCheckTime
+// isRunning reports whether the transfer has neither a response nor an error yet.
+func (x *transfer) isRunning() bool {
+	select {
+	case <-x.exchange.Done():
+		return false
+	default:
+		return true
 	}
-	return 0
-}
-
-// isProxySilent reports whether the proxy ignores a request for a tunnel to the site as well. Any answer shows that it is at work.
-func (x *transfer) isProxySilent() bool {
-	via := x.sender.via(x.origin, x.attempt)
-	via.TunnelTimeout = proxyCheckTime
-	to := x.request.URL
-	hostPort := cmp.Or(via.Address, net.JoinHostPort(to.Hostname(), cmp.Or(to.Port(), defaultPort(to))))
-	tunnel, failure := x.sender.pool.Tunnel(x.request.Context(), via, hostPort, new(dial.Usage))
-	if failure != nil {
-		return upstream.TimedOut(failure.Err)
-	}
-	tunnel.Close()
-	return false
 }
 
 // receive returns the result of a transfer that is done. attempts is how many the route has made.
@@ -99,13 +81,16 @@ func (x *transfer) fail(e *Error) classify.Result {
 func (x *transfer) failWithoutResponse(e *Error) classify.Result {
 	result, a := x.fail(e), x.attempt
 	ignored := Ignored{Proxy: a.proxy, Repeats: x.number > 1 && result.Sent, MayFallBack: a.lease.HasFallback && !a.lease.Fallback}
-	if e.By == Client || TimedOut(e) {
+	a.proxySilent = errors.Is(e, upstream.ErrProxySilent)
+	timedOut := TimedOut(e) && !a.proxySilent
+	a.silent = a.silent || (result.Sent && TimedOut(e))
+	if e.By == Client || timedOut {
 		ignored.Silence = x.exchange.Age()
 	}
 	if in := x.origin.Inspection; in != nil && x.exchange.Stage() >= upstream.Securing && (ignored.Silence >= promptEnd || result.Shed) {
 		in.Ignored(ignored)
 	}
-	if x.sender.cfg.Patient && result.Sent && TimedOut(e) {
+	if x.sender.cfg.Patient && result.Sent && timedOut {
 		result.Retry = false
 	}
 	return result

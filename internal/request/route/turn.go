@@ -145,6 +145,9 @@ func (t *turnWaiter) forgiveRefusals() {
 
 // leaseInTime gets a lease, but leaves its place to others while the client is about to give up. A page would come too late for it.
 func (t *turnWaiter) leaseInTime(ctx context.Context) (*keeper.Lease, error) {
+	if silent := t.attempts.copyDue; silent != nil {
+		return t.leaseForCopy(ctx, silent)
+	}
 	age := t.turn.LastStart
 	if age == 0 || time.Since(t.began) >= age {
 		return t.leaser.get(ctx)
@@ -160,6 +163,28 @@ func (t *turnWaiter) leaseInTime(ctx context.Context) (*keeper.Lease, error) {
 		return nil, ctx.Err()
 	}
 	return t.leaser.get(ctx) // this client is more patient than was expected
+}
+
+// leaseForCopy shares the lease of a silent attempt if the request must keep its address, or if no other lease is free. Silent attempts
+// may hold them all.
+func (t *turnWaiter) leaseForCopy(ctx context.Context, silent *attempt) (*keeper.Lease, error) {
+	keepsAddress := t.request.Session != "" || silent.followsRedirect
+	if !keepsAddress || t.excluded.excludes(&silent.lease.Lease) {
+		brief, cancel := context.WithTimeout(ctx, limitPause)
+		defer cancel()
+		if l, err := t.leaser.get(brief); err == nil || ctx.Err() != nil {
+			return l, err
+		}
+	}
+	l := shared(silent.lease)
+	if l == nil {
+		return t.leaser.get(ctx)
+	}
+	if err := admit(ctx, t.visit, l, t.request.Target, t.wait); err != nil {
+		l.Release()
+		return nil, err
+	}
+	return l, nil
 }
 
 // awaitBar waits for a bar to end. A request that has an answer from the site waits only if that is likely to get a better one.

@@ -25,6 +25,7 @@ type conn struct {
 	line       *forward.Line // or nil; see sendByLine
 	usage      dial.Usage
 	dials      atomic.Int32 // for the current request
+	dialTime   atomic.Int64 // that the last socket has taken to open
 	http1      atomic.Bool  // its last socket is known to speak HTTP/1
 
 	asked, answered time.Time // when the last request was sent, and when its response began
@@ -209,10 +210,12 @@ func (c *conn) connect(address string) (net.Conn, error) {
 	case dials > maxDials:
 		return nil, errRedialing
 	}
+	began := time.Now()
 	socket, err := x.dial(address)
 	if err != nil {
 		return nil, err
 	}
+	c.dialTime.Store(int64(time.Since(began)))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed || c.user != x {

@@ -19,6 +19,9 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
+// deadAfter is the time without an answer after which a reused connection is taken for dead, if its exchange ends.
+const deadAfter = 5 * time.Second
+
 // Exchange is one request through one proxy, and its response. It has its connection to itself until it is closed. The site receives
 // the request twice only if Via.MayResend allows that.
 //
@@ -35,6 +38,7 @@ type Exchange struct {
 	ctx     context.Context
 	cancel  context.CancelCauseFunc
 	timeout *time.Timer // cancels ctx after too long a silence
+	watch   *watchdog   // or nil; is set by Send
 	detach  func() bool // from the end of the pool
 
 	began     time.Time
@@ -83,6 +87,7 @@ func (x *Exchange) timeOut() {
 func (x *Exchange) noteUpload() {
 	if x.Stage() < Receiving {
 		x.timeout.Reset(x.pool.cfg.HeaderTimeout)
+		x.watch.beginWait()
 	}
 }
 
@@ -101,6 +106,7 @@ func (x *Exchange) Send(body io.ReadCloser, background bool) {
 		context.AfterFunc(x.ctx, func() { _ = x.body.Close() })
 	}
 	x.guarded = background
+	x.watch = newWatchdog(x)
 	if background {
 		x.pool.cfg.Workers.Go(func() { x.send(req) })
 	} else {
@@ -117,6 +123,7 @@ func (x *Exchange) send(req *http.Request) {
 		resp, err = x.roundTrip(again) //nolint:bodyclose // likewise
 	}
 	x.timeout.Stop()
+	x.watch.endWait()
 	if err == nil {
 		x.setStage(Receiving)
 	} else {
@@ -199,6 +206,9 @@ func (x *Exchange) beforeWrite() {
 		}
 		x.delay(delay)
 	}
+	if !x.via.CheckFirst { // a proxy that is not at work may still accept the connection
+		x.watch.beginWait()
+	}
 	x.setStage(Waiting)
 	x.sent.Store(true)
 }
@@ -279,6 +289,9 @@ func (x *Exchange) setStage(s Stage) { x.stage.Store(int32(s)) }
 // Sent reports whether the site may have received the request.
 func (x *Exchange) Sent() bool { return x.sent.Load() }
 
+// Reused reports whether the connection has served a request before.
+func (x *Exchange) Reused() bool { return x.reused.Load() }
+
 // Age returns the time since the exchange was opened.
 func (x *Exchange) Age() time.Duration { return time.Since(x.began) }
 
@@ -297,7 +310,7 @@ func (x *Exchange) MarkDrained() { x.slot.markDrained(func() { x.conn.interrupt(
 
 // Timed applies Config.Timeout to each read of the body of the response.
 func (x *Exchange) Timed(body io.Reader) io.Reader {
-	return timedReader{body, x.timeout, x.pool.cfg.Timeout}
+	return timedReader{body, x.timeout, x.pool.cfg.Timeout, x.watch}
 }
 
 // Explain describes an error of Response, or of a read of the body.
@@ -305,6 +318,7 @@ func (x *Exchange) Explain(err error) *Failure {
 	if cause, silent := errors.AsType[silenceError](context.Cause(x.ctx)); silent {
 		err = cause
 	}
+	proxySilent := errors.Is(context.Cause(x.ctx), ErrProxySilent)
 	stage, limit := x.Stage(), x.Usage().Err()
 	dialErr, dialing := errors.AsType[*dial.Error](err)
 	cause := Network
@@ -319,6 +333,8 @@ func (x *Exchange) Explain(err error) *Failure {
 		return panicFailure(stage, err)
 	case x.body != nil && x.body.broken.Load():
 		return newFailure(RequestBody, stage, err)
+	case proxySilent:
+		return newFailure(SilentProxy, stage, ErrProxySilent)
 	case dialing:
 		return newFailure(Dial, stage, dialErr)
 	}
@@ -331,7 +347,11 @@ func (x *Exchange) Explain(err error) *Failure {
 func (x *Exchange) Close(reuse bool) {
 	defer x.slot.release()
 	x.timeout.Stop()
+	x.watch.stop()
 	x.detach()
+	if x.Stage() == Waiting && x.Reused() && x.Waited() >= deadAfter { // what has cut this connection may have cut the others too
+		x.pool.idle.dropUnproven(x.via.Proxy, x.Waited())
+	}
 	if !reuse || !x.conn.reusable {
 		x.cancel(net.ErrClosed) // first, because closing a transport may wait for its dial
 		x.conn.close()

@@ -42,6 +42,8 @@ const (
 	ByteLimit
 	// RequestBody means that the caller's body could not be read.
 	RequestBody
+	// SilentProxy means that the error is [ErrProxySilent].
+	SilentProxy
 	// Panic means that the caller's transport has panicked.
 	Panic
 )

@@ -132,6 +132,17 @@ func (p *idleConns) dropLogin(e lease.Endpoint) {
 	}
 }
 
+// dropUnproven closes the connections through a proxy that have been idle for longer than some time.
+func (p *idleConns) dropUnproven(proxy string, idle time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, c := range slices.Backward(p.byProxy[proxy]) {
+		if c.idleFor() >= idle {
+			p.discard(c)
+		}
+	}
+}
+
 func (p *idleConns) dropAll() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

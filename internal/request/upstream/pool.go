@@ -33,6 +33,8 @@ type Config struct {
 	Timeout time.Duration
 	// HeaderTimeout replaces it for the header, unless it is 0. Both begin anew whenever a part of the request's body is sent.
 	HeaderTimeout time.Duration
+	// CheckAfter is the time without data after which an exchange checks its proxy, or 0 for never. See [ErrProxySilent].
+	CheckAfter time.Duration
 	// Gateway means that the requests are those of other programs. The pool then turns to HTTP/1.1 where HTTP/2 fails, and the caller
 	// ends all exchanges itself before it closes the pool.
 	Gateway bool
@@ -63,6 +65,10 @@ type Via struct {
 	Certified bool
 	// MayResend reports whether the site may receive the request twice.
 	MayResend bool
+	// NewConnection keeps an exchange from the idle connections, which may have died in silence.
+	NewConnection bool
+	// CheckFirst makes the check of Config.CheckAfter begin together with the exchange.
+	CheckFirst bool
 	// Hooks must be set for an exchange.
 	Hooks Hooks
 }
@@ -124,6 +130,8 @@ func (p *Pool) connFor(x *Exchange) *conn {
 	reusable := p.cfg.Reuse.allows(via.Lease.Proxy, req, via.Session != "") && !resentUnasked
 	if reusable {
 		key = keyFor(x)
+	}
+	if reusable && !via.NewConnection {
 		if c := p.takeIdle(key, x); c != nil {
 			return c
 		}
@@ -177,6 +185,11 @@ func (t *Tunnel) Close() {
 // Tunnel opens a tunnel, whose bytes are counted in usage. Tunnels are never reused.
 func (p *Pool) Tunnel(ctx context.Context, via Via, hostPort string, usage *dial.Usage) (*Tunnel, *Failure) {
 	usage.Limit(via.Allowance)
+	return p.openTunnel(ctx, via, hostPort, usage)
+}
+
+// openTunnel is like Tunnel, but leaves the allowance of usage as it is.
+func (p *Pool) openTunnel(ctx context.Context, via Via, hostPort string, usage *dial.Usage) (*Tunnel, *Failure) {
 	bounded, cancel := context.WithTimeout(ctx, p.tunnelTimeout(&via))
 	defer cancel()
 	end := p.traceDial(ctx, via.Proxy)

@@ -89,10 +89,13 @@ type timedReader struct {
 	r     io.Reader
 	timer *time.Timer
 	limit time.Duration
+	watch *watchdog
 }
 
 func (t timedReader) Read(b []byte) (int, error) {
 	t.timer.Reset(t.limit)
 	defer t.timer.Stop()
+	t.watch.beginWait()
+	defer t.watch.endWait()
 	return t.r.Read(b)
 }

@@ -85,6 +85,17 @@ func (s *slot) makeRoom() (idle int) {
 	return lessSpare(s.limit) - all.users
 }
 
+// isProxyFull reports whether another connection would exceed the limit. It accepts a nil slot.
+func (s *slot) isProxyFull() bool {
+	if s == nil {
+		return false
+	}
+	s.table.mu.Lock()
+	defer s.table.mu.Unlock()
+	all := s.table.byProxy[s.proxy]
+	return all != nil && all.users >= s.limit
+}
+
 // lessSpare leaves one connection of a limit for probes, and for one whose close the proxy has not seen yet.
 func lessSpare(limit int) int { return max(limit-1, 1) }
 

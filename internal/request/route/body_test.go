@@ -1,0 +1,90 @@
+package route_test
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/request/route"
+)
+
+// halfThen returns a site that sends half of a page before another handler takes over.
+func halfThen(rest http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Length", "8")
+		io.WriteString(w, "half")
+		http.NewResponseController(w).Flush()
+		rest(w, r)
+	}
+}
+
+func breakOff(http.ResponseWriter, *http.Request)      { panic(http.ErrAbortHandler) }
+func otherHalf(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "rest") }
+
+// eachBuffer runs a test with bodies that are read before the client gets them, and with bodies that are passed on as they arrive.
+func eachBuffer(t *testing.T, test func(*rig)) {
+	for _, size := range []int{0, 1 << 20} {
+		eachFront(t, test, func(c *route.Config) { c.Buffer = size })
+	}
+}
+
+// fetchAll gets some pages for a client with a timeout of 5 s, and returns how many attempts each proxy has had.
+func (f *rig) fetchAll(pages int) map[string]int {
+	for i := range pages {
+		ctx, cancel := context.WithTimeout(f.Context(), 5*time.Second)
+		f.do(shop(""), httptest.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprint("http://shop.test/", i), nil))
+		cancel()
+		advance(10 * time.Millisecond)
+	}
+	attempts := map[string]int{}
+	for _, proxy := range f.seen.take() {
+		attempts[proxy]++
+	}
+	return attempts
+}
+
+func TestProxyThatBreaksOffEveryBodyLeaves(t *testing.T) {
+	for _, fault := range []http.HandlerFunc{breakOff, silent} {
+		eachBuffer(t, func(f *rig) {
+			f.site("a", halfThen(fault))
+			for _, name := range []string{"b", "c", "d"} {
+				f.site(name, halfThen(otherHalf))
+			}
+			if got := f.fetchAll(200)["a"]; got > 5 {
+				f.Errorf("the proxy has had %d attempts", got)
+			}
+			f.equal("faults", &f.store.faults, "a unreachable shop.test")
+		})
+	}
+}
+
+func TestSiteThatBreaksOffCostsNoProxyItsPlace(t *testing.T) {
+	for _, percent := range []int{20, 50, 100} {
+		var faults []string
+		for seed := range uint64(2) {
+			eachBuffer(t, func(f *rig) {
+				luck := rand.New(rand.NewPCG(seed, 0))
+				site := halfThen(func(w http.ResponseWriter, r *http.Request) {
+					if luck.IntN(100) < percent {
+						breakOff(w, r)
+					}
+					otherHalf(w, r)
+				})
+				for _, name := range []string{"a", "b", "c", "d"} {
+					f.site(name, site)
+				}
+				f.fetchAll(150)
+				faults = append(faults, f.store.faults.take()...)
+			})
+		}
+		if len(faults) > 0 {
+			t.Errorf("with %d %% of the bodies broken: %d %s", percent, len(faults), strings.Join(faults[:1], ", "))
+		}
+	}
+}
