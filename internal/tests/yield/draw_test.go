@@ -42,9 +42,11 @@ func draw(seed int) *drawing {
 	}
 	d.drawSize(excess)
 	d.feature("sessions", 0.2, d.drawSessions)
+	d.feature("small fleet", 0.15, func() { d.proxies = 1 + d.IntN(3) })
 	d.drawNetworks()
 	d.feature("blocked proxies", 0.15, d.drawBlockedProxies)
 	d.feature("poor proxies", 0.15, d.drawPoorProxies)
+	d.feature("proxy faults", 0.25, d.drawProxyFaults)
 	d.feature("outage", 0.2, d.drawOutage)
 	d.feature("cookie", 0.15, func() { d.header = oneCookie; d.say("cookie") })
 	d.feature("queries", 0.25, func() { d.queries = true; d.say("queries") })
@@ -200,9 +202,9 @@ func (d *drawing) drawNetworks() {
 	d.say("p%d%s", d.proxies, name)
 }
 
-// someProxies returns at least one proxy, and at most half of them.
+// someProxies returns at most half of the proxies, and at least one unless that is the only one.
 func (d *drawing) someProxies() []int {
-	return d.Perm(d.proxies)[:max(int(d.between(0.1, 0.55)*float64(d.proxies)), 1)]
+	return d.Perm(d.proxies)[:max(int(d.between(0.1, 0.55)*float64(d.proxies)), min(d.proxies-1, 1))]
 }
 
 func (d *drawing) drawBlockedProxies() {
@@ -227,6 +229,30 @@ func (d *drawing) drawPoorProxies() {
 		}
 	}
 	d.say("%s-proxies=%d", kind, len(poor))
+}
+
+// drawProxyFaults gives a fault to some proxies always, or to all of them now and then.
+func (d *drawing) drawProxyFaults() {
+	faulty, share, extent := d.someProxies(), 1.0, "always"
+	if d.sometimes(0.5) || len(faulty) == 0 {
+		faulty, share = d.Perm(d.proxies), d.between(0.01, 0.1)
+		extent = fmt.Sprintf("%.0f%%", 100*share)
+	}
+	from := seconds(d.spell().from)
+	name, apply := anyOf(d, map[string]func(*exit){
+		"resetting": func(x *exit) { x.resets = share },
+		"rejecting": func(x *exit) { x.rejects = share },
+		"hanging":   func(x *exit) { x.hangs = share },
+		"breaking":  func(x *exit) { x.breaks = share },
+		"stale":     func(x *exit) { x.staleAt = from },
+	})
+	if name == "stale" {
+		extent = fmt.Sprintf("@%.0f", from.Seconds())
+	}
+	for _, i := range faulty {
+		apply(&d.exits[i])
+	}
+	d.say("%s-proxies=%d:%s", name, len(faulty), extent)
 }
 
 // spell returns a time that begins in the first third of the crawl, and lasts for at most a third.

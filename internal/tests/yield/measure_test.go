@@ -72,14 +72,14 @@ func (s *site) runs(run func(number, length int) result) result {
 
 func withRoundRobin(t *testing.T, s *site) result {
 	return s.runs(func(number, length int) result {
-		rr := &roundRobin{site: s, idle: map[tunnel]int{}}
+		rr := &roundRobin{site: s, idle: map[tunnel][]time.Duration{}}
 		return runCrawler(t.Context(), s, rr.way, number, length, nil)
 	})
 }
 
 func withDomainBackoff(t *testing.T, s *site) result {
 	return s.runs(func(number, length int) result {
-		rr := &roundRobin{site: s, idle: map[tunnel]int{}}
+		rr := &roundRobin{site: s, idle: map[tunnel][]time.Duration{}}
 		return runCrawler(t.Context(), s, backingOff(rr.way), number, length, nil)
 	})
 }

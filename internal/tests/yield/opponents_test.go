@@ -14,7 +14,7 @@ type roundRobin struct {
 	*site
 	turns sync.Mutex
 	turn  int
-	idle  map[tunnel]int
+	idle  map[tunnel][]time.Duration // when each connection was opened
 }
 
 type tunnel struct {
@@ -36,15 +36,19 @@ func (rr *roundRobin) way(worker int) getter {
 
 func (rr *roundRobin) send(ctx context.Context, t tunnel, path string, header http.Header) (reply, error) {
 	for {
-		reused := rr.addIdle(t, -1)
+		opened, reused := rr.takeIdle(t)
 		if !reused {
+			opened = rr.now()
 			if err := rr.connect(ctx, t.from); err != nil {
 				return reply{}, err
 			}
 		}
-		got, err := rr.get(ctx, t.from, t.host, path, header)
+		got, err := rr.get(ctx, t.from, opened, t.host, path, header)
+		if err == nil && got.broken {
+			return reply{}, errBroken
+		}
 		if err == nil {
-			rr.addIdle(t, 1)
+			rr.putIdle(t, opened)
 		}
 		if err != errReset || !reused {
 			return got, err
@@ -52,15 +56,22 @@ func (rr *roundRobin) send(ctx context.Context, t tunnel, path string, header ht
 	}
 }
 
-// addIdle changes the number of idle connections, unless it would fall below zero.
-func (rr *roundRobin) addIdle(t tunnel, n int) bool {
+// takeIdle takes the connection that was used last, and returns when it was opened.
+func (rr *roundRobin) takeIdle(t tunnel) (opened time.Duration, ok bool) {
 	rr.turns.Lock()
 	defer rr.turns.Unlock()
-	if rr.idle[t]+n < 0 {
-		return false
+	all := rr.idle[t]
+	if len(all) == 0 {
+		return 0, false
 	}
-	rr.idle[t] += n
-	return true
+	rr.idle[t] = all[:len(all)-1]
+	return all[len(all)-1], true
+}
+
+func (rr *roundRobin) putIdle(t tunnel, opened time.Duration) {
+	rr.turns.Lock()
+	defer rr.turns.Unlock()
+	rr.idle[t] = append(rr.idle[t], opened)
 }
 
 // backingOff returns a way on which all requests for a host wait after a 429.

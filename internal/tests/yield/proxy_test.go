@@ -28,7 +28,7 @@ func (s *site) dialer(ctx context.Context) func(context.Context, string, string)
 		go func() {
 			defer far.Close()
 			defer context.AfterFunc(ctx, func() { far.Close() })()
-			p := proxyConn{site: s, from: n - firstPort, conn: far, in: bufio.NewReaderSize(far, 512), filler: filler}
+			p := proxyConn{site: s, from: n - firstPort, opened: s.now(), conn: far, in: bufio.NewReaderSize(far, 512), filler: filler}
 			for ok := p.open(ctx); ok; {
 				ok = p.serve(ctx)
 			}
@@ -41,6 +41,7 @@ func (s *site) dialer(ctx context.Context) func(context.Context, string, string)
 type proxyConn struct {
 	*site
 	from   int
+	opened time.Duration
 	conn   net.Conn
 	in     *bufio.Reader
 	out    []byte
@@ -72,14 +73,18 @@ func (p *proxyConn) serve(ctx context.Context) bool {
 	if err != nil {
 		return false
 	}
-	got, err := p.get(ctx, p.from, r.Host, pathOf(r), r.Header)
+	got, err := p.get(ctx, p.from, p.opened, r.Host, pathOf(r), r.Header)
 	if err != nil {
 		return false
 	}
 	const end = "</body></html>"
 	begin, fillers := "<html><title>"+got.text+"</title><body>"+got.text, got.size/len(p.filler)
-	b := fmt.Appendf(p.out[:0], "HTTP/1.1 %d %s\r\nContent-Type: text/html\r\nContent-Length: %d\r\n",
-		got.status, http.StatusText(got.status), len(begin)+fillers*len(p.filler)+len(end))
+	contentType := "text/html"
+	if got.status == http.StatusOK && strings.HasSuffix(r.URL.Path, ".jpg") {
+		contentType = "image/jpeg"
+	}
+	b := fmt.Appendf(p.out[:0], "HTTP/1.1 %d %s\r\nContent-Type: %s\r\nContent-Length: %d\r\n",
+		got.status, http.StatusText(got.status), contentType, len(begin)+fillers*len(p.filler)+len(end))
 	if got.header["Date"] == "" {
 		b = append(time.Now().UTC().AppendFormat(append(b, "Date: "...), http.TimeFormat), "\r\n"...)
 	}
@@ -89,6 +94,10 @@ func (p *proxyConn) serve(ctx context.Context) bool {
 	b = append(append(b, "\r\n"...), begin...)
 	for range fillers {
 		b = append(b, p.filler...)
+	}
+	if got.broken {
+		p.write(b)
+		return false
 	}
 	p.out = append(b, end...)
 	return p.write(p.out)

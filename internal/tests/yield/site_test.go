@@ -26,6 +26,7 @@ const (
 
 var (
 	errReset   = errors.New("connection reset")
+	errBroken  = errors.New("the body has broken off")
 	errRefused = syscall.ECONNREFUSED
 )
 
@@ -69,8 +70,12 @@ type exit struct {
 	network int
 	trip    time.Duration // defaults to roundTrip
 	resets  float64       // share of new connections
+	rejects float64       // share of new connections that the proxy turns down
+	hangs   float64       // share of requests that get no answer
+	breaks  float64       // share of bodies that break off
 	silent  bool
-	away    span // it reaches no site, as a modem that reconnects
+	staleAt time.Duration // the connections that are open then fall silent, as when a VPN reconnects; 0 is never
+	away    span          // it reaches no site, as a modem that reconnects
 }
 
 // answer is what a site does with a request.
@@ -224,7 +229,7 @@ func (s *site) connect(ctx context.Context, from int) error {
 	case chance("reset", s.seed, from, at) < s.exits[from].resets:
 		s.logf("p%d resets", from)
 		return errReset
-	case s.isCutOff(from) || !s.passFirewall(ctx, from):
+	case chance("reject", s.seed, from, at) < s.exits[from].rejects, s.isCutOff(from) || !s.passFirewall(ctx, from):
 		s.logf("p%d cannot connect", from)
 		return errRefused
 	}
@@ -237,10 +242,21 @@ type reply struct {
 	header fields
 	text   string // the title
 	size   int
+	broken bool // its body breaks off
 }
 
-// get sends a request through an open tunnel.
-func (s *site) get(ctx context.Context, from int, host, path string, header http.Header) (reply, error) {
+// isStale reports whether a connection that was opened at some time has died in silence.
+func (s *site) isStale(from int, opened time.Duration) bool {
+	at := s.exits[from].staleAt
+	return opened < at && at <= s.now()
+}
+
+// get sends a request through a tunnel that was opened at some time.
+func (s *site) get(ctx context.Context, from int, opened time.Duration, host, path string, header http.Header) (reply, error) {
+	if s.isStale(from, opened) {
+		s.logf("p%d %s%s is sent on a dead connection", from, host, path)
+		return reply{}, cmp.Or(sleep(ctx, never), errReset)
+	}
 	if s.isCutOff(from) || !s.passFirewall(ctx, from) {
 		s.logf("p%d %s%s reset", from, host, path)
 		return reply{}, cmp.Or(ctx.Err(), errReset)
@@ -254,7 +270,11 @@ func (s *site) get(ctx context.Context, from int, host, path string, header http
 	if a.status == 0 {
 		return reply{}, errReset
 	}
-	got := reply{status: a.status, header: a.header, text: a.text}
+	if r.luck("hang") < s.exits[from].hangs {
+		s.logf("p%d %s%s hangs", from, host, path)
+		return reply{}, cmp.Or(sleep(ctx, never), errReset)
+	}
+	got := reply{status: a.status, header: a.header, text: a.text, broken: r.luck("break") < s.exits[from].breaks}
 	if a.text == "" {
 		got.text, got.size = pageText(path), cmp.Or(a.size, pageSize)
 	}
@@ -287,7 +307,7 @@ func (s *site) decide(r *request) *answer {
 // pageNumber returns the 7 of "/page/7?step=2".
 func pageNumber(path string) int {
 	path, _, _ = strings.Cut(path, "?")
-	n, _ := strconv.Atoi(path[strings.LastIndexByte(path, '/')+1:])
+	n, _ := strconv.Atoi(strings.TrimSuffix(path[strings.LastIndexByte(path, '/')+1:], ".jpg"))
 	return n
 }
 

@@ -110,5 +110,18 @@ func fail2banFleets() (all []named) {
 		c.length = min(c.length, 9000/size[0]) // some thousand pages at most
 		all = append(all, named{fmt.Sprintf("fail2ban-p%d-w%d", size[0], size[1]), goal{ratio: floor, noBan: true}, c})
 	}
-	return all
+	return append(all, named{"fail2ban-images", goal{ratio: floor, noBan: true}, withLimitedImages()})
+}
+
+// withLimitedImages returns a crawl whose pages and images count towards one limit that bans.
+func withLimitedImages() crawl {
+	c := usualCrawl(perSecond(0.25).blocking(6, 600, resetting).behaviour())
+	c.url = func(n int) (host, path string) {
+		if elsewhere(0.5, n) {
+			return shop, fmt.Sprint("/img/", n, ".jpg")
+		}
+		return shopPage(n)
+	}
+	c.exits, c.workers, c.length = c.exits[:6], 4, 120
+	return c
 }
