@@ -49,12 +49,15 @@ func (h *hold) covers(host digest) bool { return h != nil && (h.host == 0 || h.h
 
 // turn returns how long a request must wait. A result of 0 lets it pass. While the cause is unknown, one that has been refused goes first,
 // because a limit serves its URL after a pause, and a bad URL stays refused. In a test it goes last. TestHolds fails without it.
-func (h *hold) turn(refused bool, now time.Time) time.Duration {
+//
+// unproven reports whether the request is that of a session which the site has never served. It goes last too, because its proxy may be blocked or
+// broken, and would fail every turn while the site serves again. The crawl TestFair/37 fails without it.
+func (h *hold) turn(refused, unproven bool, now time.Time) time.Duration {
 	wait, interval := max(h.next.Sub(now), h.asked.Sub(now)), now.Sub(h.began)/holdShare
 	if h.isTested(now) {
 		interval = now.Sub(h.tested) / testShare
 	}
-	if (h.cause == causeUnknown && !refused) || (h.isTested(now) && refused) {
+	if (h.cause == causeUnknown && !refused) || (h.isTested(now) && refused) || unproven {
 		wait += firstHold / holdShare
 	}
 	if wait > 0 {

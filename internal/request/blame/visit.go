@@ -126,7 +126,7 @@ func (v *Visit) Hold() Wait {
 		return Wait{}
 	}
 	refused := slices.ContainsFunc(h.suspected(), func(r *refusal) bool { return r.url == v.url })
-	wait := h.hold.turn(refused, now)
+	wait := h.hold.turn(refused, v.Session && v.who.served == 0, now)
 	if wait == 0 {
 		v.turnOf = h.hold
 	}
