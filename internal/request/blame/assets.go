@@ -12,7 +12,9 @@ const (
 	// maxAssetHosts is how many hosts can each have a third of the pages.
 	maxAssetHosts = 3
 	// A trial passes with trialRefused refusals of assets, and fails when trialServed in a row are served.
-	trialRefused, trialServed = 2, 4
+	trialRefused, trialServed = 3, 4
+	// fewAssets is the most assets for each page at which one refusal is enough. A wrong result then costs little, unlike in a browser.
+	fewAssets = 2
 )
 
 // joinedAssets says which assets belong to a site of pages. Most sites limit only their pages, so assets begin as a part of their own. Where one
@@ -24,7 +26,7 @@ type joinedAssets struct {
 	hosts []digest
 
 	trial           digest // the host, or 0
-	refused, served int    // the assets during the trial; the latter in a row
+	missing, served int    // the refusals that the trial still needs, and the assets that were served in a row
 	paced           bool   // the last answer has come at a pace
 }
 
@@ -39,41 +41,67 @@ func (j *joinedAssets) review(a Answer, onTrial, limited bool) (passed digest) {
 	j.paced = a.Pacing.Interval > 0
 	switch {
 	case onTrial && a.Throttled():
-		j.refused++
+		j.missing--
 		j.served = 0
 	case onTrial && a.Kind.Succeeded():
 		j.served++
 	}
-	if limited && j.refused >= trialRefused {
+	limited = limited || j.paced // a hold may have confirmed it
+	if limited && j.missing <= 0 {
 		passed = j.trial
 	}
-	if limited || j.paced || j.served >= trialServed {
+	if limited || j.served >= trialServed {
 		j.trial = 0
 	}
 	return passed
 }
 
-// placeAssets applies an answer to the part of the assets of its host. If they join the pages, so do the confirmed refusals.
+// placeAssets applies an answer to the part of the assets of its host.
 func (v *Visit) placeAssets(a Answer, confirmed []Refusal, now time.Time) {
 	limited := slices.ContainsFunc(confirmed, func(r Refusal) bool { return r.isThrottled() && !r.NeverServed })
-	if s := v.site; !strings.HasPrefix(s.part, limit.AssetPart) {
+	switch s := v.site; {
+	case !strings.HasPrefix(s.part, limit.AssetPart):
 		if passed := s.assets.review(a, v.asset && v.host == s.assets.trial, limited); passed != 0 {
 			s.admitAssets(passed)
 		}
+	case limited:
+		v.joinPages(confirmed, now)
+	case a.Throttled():
+		v.beginTrial(now)
+	}
+}
+
+// joinPages moves the assets of the visit's host to its pages, together with their confirmed refusals.
+func (v *Visit) joinPages(confirmed []Refusal, now time.Time) {
+	pages := v.pagesOfHost(now)
+	if pages == nil {
 		return
 	}
-	name, _ := v.h.quotas.part(v.quotaPlace(), now)
-	pages := v.target.site(name, now)
-	switch {
-	case pages == nil, !limited && !a.Throttled(), !pages.isCrawling(v.host):
-	case limited:
-		pages.admitAssets(v.host)
-		for i := range confirmed {
-			confirmed[i].Part = pages.part
-		}
-	case pages.confirmed == 0 && !pages.assets.paced:
-		pages.assets = joinedAssets{hosts: pages.assets.hosts, trial: v.host, refused: 1}
+	pages.admitAssets(v.host)
+	for i := range confirmed {
+		confirmed[i].Part = pages.part
 	}
+}
+
+// beginTrial takes the refusal of an asset.
+func (v *Visit) beginTrial(now time.Time) {
+	pages := v.pagesOfHost(now)
+	if pages == nil || pages.confirmed > 0 || pages.assets.paced {
+		return
+	}
+	pages.assets = joinedAssets{hosts: pages.assets.hosts, trial: v.host}
+	if v.site.attempts > fewAssets*pages.attempts {
+		pages.assets.missing = trialRefused - 1
+	}
+}
+
+// pagesOfHost returns the site that has the pages of an asset's host, or nil.
+func (v *Visit) pagesOfHost(now time.Time) *site {
+	name, _ := v.h.quotas.part(v.quotaPlace(), now)
+	if pages := v.target.site(name, now); pages != nil && pages.isCrawling(v.host) {
+		return pages
+	}
+	return nil
 }
 
 // isCrawling reports whether a host has a third of the latest pages. A CDN has only a few assets whose type was unknown, and its limit is its
