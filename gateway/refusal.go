@@ -118,7 +118,7 @@ func proxyFailure(e *route.Error) *refusal {
 	if route.TimedOut(e) {
 		r.status, r.kind = http.StatusGatewayTimeout, "connection_timeout"
 	}
-	if route.TimedOut(e) && !errors.Is(e, route.ErrProxySilent) {
+	if route.TimedOut(e) && !route.IsProxySilent(e) {
 		r.text = fmt.Sprintf("%.*s%s", maxReason-len(timeoutHint), r.text, timeoutHint)
 	}
 	return r

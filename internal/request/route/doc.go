@@ -23,7 +23,7 @@
 //	turnWaiter    waits while the site would refuse: during an outage, for a quota or for a Retry-After
 //	leaser        gives each attempt a lease: its own, or the one that a gateway's Session shares
 //	acquirer      gets new leases from the store, by one search for each
-//	hedge         sends a slow request through a second proxy, and takes the first answer
+//	hedge         sends a slow request through a second proxy, or a silent one on a new connection, and takes the first page
 //	judge         finds the attempts whose proxy is at fault, with the help of canary requests
 //	reporter      tells the store
 //	affinity      keeps a sticky session at its address, or moves it from a dead one

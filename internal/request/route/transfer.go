@@ -2,7 +2,6 @@ package route
 
 import (
 	"bytes"
-	"errors"
 	"io"
 	"net/http"
 	"strconv"
@@ -76,24 +75,31 @@ func (x *transfer) fail(e *Error) classify.Result {
 	return x.sender.classifier.failure(x.reply, e, x.exchange.Sent())
 }
 
-// failWithoutResponse also tells the inspection if the site may dislike the gateway. No further attempt is made if the site has had all
-// the time that a request gets.
+// failWithoutResponse notes whether the failure is silence. No further attempt is made if the site has had all the time that a request gets.
 func (x *transfer) failWithoutResponse(e *Error) classify.Result {
 	result, a := x.fail(e), x.attempt
-	ignored := Ignored{Proxy: a.proxy, Repeats: x.number > 1 && result.Sent, MayFallBack: a.lease.HasFallback && !a.lease.Fallback}
-	a.proxySilent = errors.Is(e, upstream.ErrProxySilent)
-	timedOut := TimedOut(e) && !a.proxySilent
+	a.proxySilent = IsProxySilent(e)
 	a.silent = a.silent || (result.Sent && TimedOut(e))
-	if e.By == Client || timedOut {
+	if a.proxySilent {
+		return result
+	}
+	x.noteIgnored(e, result)
+	if x.sender.cfg.Patient && result.Sent && TimedOut(e) {
+		result.Retry = false
+	}
+	return result
+}
+
+// noteIgnored tells the inspection of a failure by which the site may show that it dislikes the gateway.
+func (x *transfer) noteIgnored(e *Error, result classify.Result) {
+	a := x.attempt
+	ignored := Ignored{Proxy: a.proxy, Repeats: x.number > 1 && result.Sent, MayFallBack: a.lease.HasFallback && !a.lease.Fallback}
+	if e.By == Client || TimedOut(e) {
 		ignored.Silence = x.exchange.Age()
 	}
 	if in := x.origin.Inspection; in != nil && x.exchange.Stage() >= upstream.Securing && (ignored.Silence >= promptEnd || result.Shed) {
 		in.Ignored(ignored)
 	}
-	if x.sender.cfg.Patient && result.Sent && timedOut {
-		result.Retry = false
-	}
-	return result
 }
 
 // headSize returns how many bytes of the body are read before the response is classified.

@@ -318,7 +318,7 @@ func (x *Exchange) Explain(err error) *Failure {
 	if cause, silent := errors.AsType[silenceError](context.Cause(x.ctx)); silent {
 		err = cause
 	}
-	proxySilent := errors.Is(context.Cause(x.ctx), ErrProxySilent)
+	proxySilent := IsProxySilent(context.Cause(x.ctx))
 	stage, limit := x.Stage(), x.Usage().Err()
 	dialErr, dialing := errors.AsType[*dial.Error](err)
 	cause := Network
@@ -334,7 +334,7 @@ func (x *Exchange) Explain(err error) *Failure {
 	case x.body != nil && x.body.broken.Load():
 		return newFailure(RequestBody, stage, err)
 	case proxySilent:
-		return newFailure(SilentProxy, stage, ErrProxySilent)
+		return newFailure(SilentProxy, stage, proxySilentError{})
 	case dialing:
 		return newFailure(Dial, stage, dialErr)
 	}

@@ -42,7 +42,7 @@ const (
 	ByteLimit
 	// RequestBody means that the caller's body could not be read.
 	RequestBody
-	// SilentProxy means that the error is [ErrProxySilent].
+	// SilentProxy means that the proxy has not answered a check; see [IsProxySilent].
 	SilentProxy
 	// Panic means that the caller's transport has panicked.
 	Panic

@@ -33,7 +33,7 @@ type Config struct {
 	Timeout time.Duration
 	// HeaderTimeout replaces it for the header, unless it is 0. Both begin anew whenever a part of the request's body is sent.
 	HeaderTimeout time.Duration
-	// CheckAfter is the time without data after which an exchange checks its proxy, or 0 for never. See [ErrProxySilent].
+	// CheckAfter is the time without data after which an exchange checks its proxy, or 0 for never. See [IsProxySilent].
 	CheckAfter time.Duration
 	// Gateway means that the requests are those of other programs. The pool then turns to HTTP/1.1 where HTTP/2 fails, and the caller
 	// ends all exchanges itself before it closes the pool.

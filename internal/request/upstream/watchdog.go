@@ -3,6 +3,7 @@ package upstream
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net"
 	"sync/atomic"
 	"time"
@@ -15,8 +16,8 @@ const (
 	exitChecks = 3
 )
 
-// ErrProxySilent ends an exchange without data whose proxy has not answered a check either. It is a timeout.
-var ErrProxySilent error = proxySilentError{}
+// IsProxySilent reports whether an exchange has ended without data because its proxy has not answered a check either. That is a timeout.
+func IsProxySilent(err error) bool { return errors.Is(err, proxySilentError{}) }
 
 type proxySilentError struct{}
 
@@ -89,7 +90,7 @@ func (w *watchdog) inspect() {
 	}
 	if w.left() <= 0 {
 		if x.isProxySilent() && w.since.Load() == since {
-			x.cancel(ErrProxySilent)
+			x.cancel(proxySilentError{})
 			return
 		}
 		w.after = max(2*w.after, x.pool.cfg.CheckAfter)
