@@ -31,7 +31,7 @@ sequential=(
 )
 
 # These start first, so that neither core idles at the end.
-longest=(./internal/tests/yield ./gateway ./lease ./command ./discovery ./store/bolt ./pool ./lease/{leasehttp,valkeylog} ./provider/providertest)
+longest=(./internal/tests/{yield,faults} ./gateway ./lease ./command ./discovery ./store/bolt ./pool ./lease/{leasehttp,valkeylog} ./provider/providertest)
 
 # except PACKAGE… prints the packages of its input that are not among the arguments.
 except() { grep -vxF "$(go list "$@")"; }

@@ -79,7 +79,7 @@ const (
 	// RepeatNone sends no request twice, and no canary request. Its GETs do not reuse connections, on which net/http would resend them.
 	RepeatNone Repeat = "none"
 	// RepeatDefault retries idempotent requests after a failure. It hedges a slow GET or HEAD once, if that has no query, cookie or
-	// credentials.
+	// credentials. A gateway sends any GET or HEAD once more after 30 seconds without an answer.
 	RepeatDefault Repeat = "default"
 	// RepeatGET also hedges every slow GET or HEAD, as often as the retries allow.
 	RepeatGET Repeat = "get"

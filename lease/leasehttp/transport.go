@@ -36,7 +36,8 @@ const closeTimeout = 5 * time.Second
 // used up or no other proxy comes free, the caller gets the last result. A kind of failure that retries have not cured gets fewer.
 //
 // A rotating proxy may be tried again, and so may one whose cooldown ends within [Config.Wait]. A session waits out a rate limit on
-// its proxy. A request of it that has reached the site is not sent through another proxy merely to compare.
+// its proxy. A request of it that has reached the site is not sent through another proxy merely to compare, but again through its
+// own. The retry after a timeout takes a new connection.
 //
 // A GET or HEAD whose answer takes many times longer than usual is hedged once, unless it has a query or credentials, and the
 // first page counts. A late page is no refusal. [lease.Repeat] changes what may be sent twice.
