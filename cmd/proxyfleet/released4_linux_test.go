@@ -1,7 +1,9 @@
 package main
 
 import (
+	stdcmp "cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -53,10 +55,12 @@ type storedByFourth struct {
 // learned is what both a server and a run with a command keep.
 type learned struct {
 	Ban        storedCooldown
-	Pace       client.Pace // of paced.test
-	PaceOfPart client.Pace // of a part of parts.test; since 0.6.0
+	BanByTeam  storedCooldown     // at the same target; since 0.7.0
+	Intervals  map[string]float64 // in seconds, by URL; since 0.7.0
+	Pace       client.Pace        // of paced.test
+	PaceOfPart client.Pace        // of a part of parts.test; since 0.6.0
 	ByteLimits []traffic.ByteLimit
-	Sessions   []struct{ Login, User string } // at the gateway, and at the proxy
+	Sessions   []struct{ Login, Host, User string } // Login is for the gateway, and User for the proxy
 }
 
 // TestDataOfFourthRelease checks that data of 0.4.0 also keeps its fallback proxies, learned paces and counts of bytes, and that a
@@ -72,6 +76,13 @@ func TestDataOfFourthRelease(t *testing.T) {
 func TestDataOfSixthRelease(t *testing.T) {
 	t.Parallel()
 	storedNetwork{"127.65.0.", "30728"}.checkData(t, "0.6.0")
+}
+
+// TestDataOfSeventhRelease checks that data of 0.7.0, which has the same formats, also keeps the paces of assets and of one folder, a
+// ban and a lease of a team, and sessions under the selector of a rule. A client without a name reaches a team's as TEAM/NAME.
+func TestDataOfSeventhRelease(t *testing.T) {
+	t.Parallel()
+	storedNetwork{"127.73.0.", "22728"}.checkData(t, "0.7.0")
 }
 
 func (n storedNetwork) checkData(t *testing.T, versions ...string) {
@@ -134,6 +145,7 @@ func (was storedByFourth) checkServer(t *testing.T) {
 		t.Errorf("the CA is another: %v", err)
 	}
 	was.Server.check(t, s.client, s.log.find("serving the gateway", "url"), was.Written)
+	was.Server.checkIntervals(t, s.url)
 	was.checkLeases(t, func(string) *client.Client { return s.client })
 	checkFallbacksAreSpared(t, s.client)
 	if was.Described != "" {
@@ -175,15 +187,18 @@ func checkFallbacksAreSpared(t *testing.T, api *client.Client) {
 
 func (was storedByFourth) checkRun(t *testing.T) {
 	p, restored := was.restore(t)
-	api, gateway := p.runCommand(flagsOfFourth("--proxies", was.site()+"/run", "--proxies-probe-url", was.site()+"/",
+	address, gateway := p.runCommand(flagsOfFourth("--proxies", was.site()+"/run", "--proxies-probe-url", was.site()+"/",
 		"--byte-limit", "1GB/month", "--rule", "banned.test,pace=fixed"))
+	api, err := client.New(client.Config{BaseURL: address})
+	testenv.Check(t, err)
 	(&server{t: t, client: api}).await(3, "Ready")
 	was.Run.check(t, api, gateway, was.Written)
+	was.Run.checkIntervals(t, address)
 	was.Run.checkByteLimits(t, api, restored)
 }
 
-// runCommand starts a run whose command lasts as long as the test, and returns a client of its API and the URL of its gateway.
-func (p *place) runCommand(flags []string) (api *client.Client, gateway string) {
+// runCommand starts a run whose command lasts as long as the test, and returns the URLs of its API and its gateway.
+func (p *place) runCommand(flags []string) (api, gateway string) {
 	p.t.Helper()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(p.t.Context()), 2*poll.Patience)
 	cmd := newProcess(ctx, slices.Concat([]string{"run"}, flags, []string{"--", "sh", "-c", `echo "$PROXYFLEET_SERVER $http_proxy"; cat`})...)
@@ -199,10 +214,7 @@ func (p *place) runCommand(flags []string) (api *client.Client, gateway string) 
 			p.t.Errorf("the run has ended with %v, and this log:\n%s", err, log.brief())
 		}
 	})
-	var address string
-	_, err = fmt.Fscanln(output, &address, &gateway)
-	testenv.Check(p.t, err)
-	api, err = client.New(client.Config{BaseURL: address})
+	_, err = fmt.Fscanln(output, &api, &gateway)
 	testenv.Check(p.t, err)
 	return api, gateway
 }
@@ -255,13 +267,33 @@ func (was learned) check(t *testing.T, api *client.Client, gateway string, writt
 	for _, want := range slices.Backward(was.Sessions) { // in the same order, the policy alone would choose the same proxies
 		proxy.User = url.UserPassword(want.Login, "x")
 		browser := &http.Client{Transport: &http.Transport{Proxy: http.ProxyURL(proxy), DisableKeepAlives: true}}
-		if got, err := testworld.Get(t.Context(), browser, "http://site.test/"); err != nil || got != want.User {
+		if got, err := testworld.Get(t.Context(), browser, "http://"+stdcmp.Or(want.Host, "site.test")+"/"); err != nil || got != want.User {
 			t.Errorf("%s of the gateway has left %s: %v, %v", want.Login, want.User, got, err)
 		}
 	}
 }
 
-// checkPace allows for another way to learn, and for the time since the start.
+// near allows for another way to learn, and for the time since the start.
+func near(got, want float64) bool { return math.Abs(got-want) <= 0.3*want }
+
+// checkIntervals checks that a pace holds for the same URLs as before, and for no others.
+func (was learned) checkIntervals(t *testing.T, api string) {
+	for page, want := range was.Intervals {
+		var granted struct {
+			Pacing struct{ IntervalSeconds float64 }
+		}
+		body := fmt.Sprintf(`{"request": {"url": %q, "method": "POST"}, "selector": {"tag": "cy"}, "waitSeconds": 30}`, page)
+		r, err := http.NewRequestWithContext(t.Context(), http.MethodPost, api+"/v1/leases", strings.NewReader(body))
+		testenv.Check(t, err)
+		response, err := http.DefaultClient.Do(r)
+		testenv.Check(t, err)
+		testenv.Check(t, errors.Join(json.NewDecoder(response.Body).Decode(&granted), response.Body.Close()))
+		if got := granted.Pacing.IntervalSeconds; response.StatusCode != http.StatusCreated || !near(got, want) {
+			t.Errorf("a lease for %s: got %s and an interval of %v s, which was %v s", page, response.Status, got, want)
+		}
+	}
+}
+
 func checkPace(t *testing.T, api *client.Client, name string, want client.Pace) {
 	list, err := api.ListTargets(t.Context())
 	testenv.Check(t, err)
@@ -271,7 +303,6 @@ func checkPace(t *testing.T, api *client.Client, name string, want client.Pace) 
 			got = *target.Learned
 		}
 	}
-	near := func(got, want float64) bool { return math.Abs(got-want) <= 0.3*want }
 	if !near(got.IntervalSeconds, want.IntervalSeconds) || !near(got.RefusedAtSeconds, want.RefusedAtSeconds) {
 		t.Errorf("the learned pace of %s is %+v, and was %+v", name, got, want)
 	}
@@ -284,10 +315,16 @@ func (was learned) checkBan(t *testing.T, api *client.Client, written time.Time)
 	for _, c := range list.Cooldowns {
 		got = append(got, storedCooldown{Proxy: c.Proxy, Target: c.Target, State: c.State, Result: c.Result, Until: c.Until, InARow: c.InARow})
 	}
-	want := was.Ban
-	want.Until = written.Add(fourthReleaseBan)
+	slices.SortFunc(got, func(a, b storedCooldown) int { return strings.Compare(a.Proxy, b.Proxy) })
+	var want []storedCooldown
+	for _, ban := range []storedCooldown{was.Ban, was.BanByTeam} {
+		if ban.Proxy != "" {
+			ban.Until = written.Add(fourthReleaseBan)
+			want = append(want, ban)
+		}
+	}
 	slack := 10*time.Minute + max(0, time.Until(written)) // on a clock behind the writer's, a cooldown is cut to its length
-	if diff := cmp.Diff([]storedCooldown{want}, got, cmpopts.EquateApproxTime(slack)); diff != "" {
+	if diff := cmp.Diff(want, got, cmpopts.EquateApproxTime(slack)); diff != "" {
 		t.Errorf("the cooldowns have changed (-before +after):\n%s", diff)
 	}
 	_, err = api.Acquire(t.Context(), lease.Request{Target: was.Ban.Target, Selector: map[string]string{"tag": "ann"}})

@@ -29,6 +29,8 @@ targets:
 - {name: example.edu, blockedStatus: 999, blockedHeader: "X-Block: yes", blockedRedirect: /captcha, blockedText: Sorry}
 # Added in 0.6.0.
 - {name: example.info, repeat: post}
+# Added in 0.7.0.
+- {name: example.de, selector: {country: DE}}
 # Added in 0.4.0.
 byteLimits:
 - {name: vendor, selector: {tier: bought}, bytes: 1.5GB, per: month}
