@@ -7,6 +7,7 @@ import (
 	"errors"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -38,7 +39,7 @@ func (a *api) acquire(w http.ResponseWriter, r *http.Request) error {
 		Stay:     wire.Duration(body.StaySeconds),
 		Follows:  body.Follows,
 		Client:   cmp.Or(body.Client, clientOf(r).Name),
-		Owner:    ownerOf(clientOf(r), body.Client),
+		Owner:    a.ownerOf(clientOf(r), body.Client),
 	}
 	if body.Request != nil || body.RetryOf != "" {
 		return a.acquireForRequest(w, r, body, request)
@@ -65,13 +66,18 @@ func (a *api) acquire(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// ownerOf returns the team of a request: the name of its token. A gateway with an unnamed token passes on the names of its own tokens,
-// or else addresses, which are no teams.
-func ownerOf(c auth.Client, named string) string {
-	if c.Name != "" || net.ParseIP(named) != nil {
+// ownerOf returns the team of a request, which is the name of a token. A gateway whose token has no name passes on the names of its
+// clients' tokens, or else their addresses. Other callers choose their names freely, and a job that names itself is no team.
+func (a *api) ownerOf(c auth.Client, named string) string {
+	switch {
+	case c.Name != "", named == "", net.ParseIP(named) != nil:
 		return c.Name
+	case c.Role == auth.Lease: // the token for separate gateways, whose clients the server may not know
+		return named
+	case a.Clients != nil && slices.ContainsFunc(a.Clients(), func(known auth.Client) bool { return known.Name == named }):
+		return named
 	}
-	return named
+	return ""
 }
 
 // await makes a call of the lease store that may wait. A shutdown ends the wait at once. If too many requests are waiting, a

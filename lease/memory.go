@@ -95,7 +95,7 @@ func NewMemory(c Config) (*Memory, error) {
 	m.rules = newRuleSet(&m.config, c)
 	m.sessions = sessionTable{byID: map[string]*session{}, ttl: complete.MaxTTL, touched: &m.touched, log: &m.log}
 	m.cooldowns = cooldownTable{named: map[string]*exit{}, private: map[*exit]struct{}{}, early: earlyTrials{}, index: m.index, touched: &m.touched, log: &m.log}
-	m.owners = ownerTable{byName: map[string]*owner{}, index: m.index, waiting: &m.waiting}
+	m.owners = ownerTable{byName: map[string]*owner{}, members: m.members, index: m.index, waiting: &m.waiting}
 	m.notices = notices{log: c.Logger}
 	m.failures = failureTable{owners: &m.owners, notices: &m.notices, touched: &m.touched}
 	m.lags = lagTable{index: m.index, touched: &m.touched}

@@ -14,6 +14,7 @@ const (
 	// maxOwners bounds the owners. Further ones count as the unnamed one.
 	maxOwners = 512
 	// Of an owner's share of the leases, one in reservedPart is kept free for it: at least one lease, and at most maxReserved.
+	// All reserves together also take at most one in reservedPart of the leases, but at least one.
 	reservedPart, maxReserved = 4, 8
 	// maxSelectors bounds the selectors for which an owner has a reserve.
 	maxSelectors = 8
@@ -84,6 +85,7 @@ type ownerTable struct {
 	reserve  reserve // valid until the next call of the store, grant or end
 	withheld bool    // a request may wait because of a reserve
 
+	members memberTable
 	index   *index.Index[*member]
 	waiting *waitQueue
 }
@@ -176,7 +178,7 @@ func (t *ownerTable) reservedAgainst(r *request, fallback bool, now time.Time) [
 	if t.reserve.key == key {
 		return t.reserve.names
 	}
-	var names []string
+	var kept []*member
 	var checked []map[string]string
 	for _, o := range t.active {
 		if o == r.owner || o.open >= maxReserved {
@@ -185,17 +187,55 @@ func (t *ownerTable) reservedAgainst(r *request, fallback bool, now time.Time) [
 		for _, selector := range o.selectors {
 			if indexOfSelector(checked, selector) < 0 {
 				checked = append(checked, selector)
-				names = append(names, t.scarce(selector, key, now)...)
+				kept = t.keep(kept, t.scarce(selector, key, now), key)
 			}
 		}
+	}
+	var names []string
+	for _, p := range kept {
+		names = append(names, p.candidate.Endpoint.FullName())
 	}
 	slices.Sort(names)
 	t.reserve = reserve{key, slices.Compact(names)}
 	return t.reserve.names
 }
 
-// scarce returns the names of the free proxies with a selector, if the other owners need all their leases.
-func (t *ownerTable) scarce(selector map[string]string, against reserveKey, now time.Time) (names []string) {
+// keep adds more proxies to the reserved ones, unless the reserves of all selectors together would then be too large.
+func (t *ownerTable) keep(kept, more []*member, against reserveKey) []*member {
+	all := kept
+	for _, p := range more {
+		if !slices.Contains(kept, p) {
+			all = append(all, p)
+		}
+	}
+	if len(all) == len(kept) {
+		return kept
+	}
+	withheld := 1 - against.count // the request needs the others of its leases anyway
+	for _, p := range all {
+		withheld += p.candidate.MaxLeases - p.open.Len()
+	}
+	if withheld > 1 && !t.hasCapacity(withheld*reservedPart, against.fallback) {
+		return kept
+	}
+	return all
+}
+
+// hasCapacity reports whether the healthy proxies of a level have so many leases, free or not.
+func (t *ownerTable) hasCapacity(leases int, fallback bool) bool {
+	for _, p := range t.members {
+		if p.known && p.candidate.Healthy && p.candidate.Fallback == fallback {
+			leases -= p.candidate.MaxLeases
+		}
+		if leases <= 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// scarce returns the free proxies with a selector, if the other owners need all their leases.
+func (t *ownerTable) scarce(selector map[string]string, against reserveKey, now time.Time) []*member {
 	q := index.Query[*member]{Selector: selector, Fallback: against.fallback}
 	counts := t.index.CensusFor(&q, now).Counts
 	q.Count = counts[index.None]
@@ -216,13 +256,11 @@ func (t *ownerTable) scarce(selector map[string]string, against reserveKey, now 
 			reserved += max(each-o.open, 0)
 		}
 	}
+	reserved = min(reserved, max(capacity/reservedPart, 1))
 	if against.owner.open < each || reserved == 0 || vacant >= reserved+against.count {
 		return nil
 	}
-	for _, p := range free {
-		names = append(names, p.candidate.Endpoint.FullName())
-	}
-	return names
+	return free
 }
 
 // without returns a copy of a request that excludes further proxies.

@@ -82,7 +82,7 @@ func TestEachOwnerGetsSomeLeases(t *testing.T) {
 	for seed := range uint64(200) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		proxies, maxLeases, teams := 1+random.IntN(40), 1+random.IntN(12), 2+random.IntN(4)
-		if proxies*maxLeases < teams {
+		if max(proxies*maxLeases/4, 1) < teams-1 { // the reserves are too small for all
 			continue
 		}
 		m := newMemory(t, lease.Config{}, fleetOf(proxies, maxLeases)...)
@@ -102,6 +102,35 @@ func TestEachOwnerGetsSomeLeases(t *testing.T) {
 			t.Errorf("seed %d: %d teams get %d of %d × %d leases", seed, teams, total, proxies, maxLeases)
 		}
 		testenv.Check(t, m.Flaw())
+	}
+}
+
+func TestReservesTakeAtMostAQuarter(t *testing.T) {
+	for name, c := range map[string]struct {
+		proxies, maxLeases, teams int
+		selector                  func(team int) string
+		want                      int
+	}{
+		"many teams":                {3, 10, 30, func(int) string { return "" }, 23},
+		"two leases":                {1, 2, 5, func(int) string { return "" }, 1},
+		"a proxy for each team":     {20, 1, 20, func(team int) string { return fmt.Sprint(team) }, 15},
+		"many teams, and one proxy": {10, 8, 30, func(int) string { return "0" }, 78},
+	} {
+		fleet := fleetOf(c.proxies, c.maxLeases)
+		for i := range fleet {
+			fleet[i].Attributes = map[string]string{"number": fmt.Sprint(i)}
+		}
+		store := crawler{t, newMemory(t, lease.Config{}, fleet...)}
+		var last lease.Request
+		for team := range c.teams {
+			if last = (lease.Request{Owner: fmt.Sprint(team)}); c.selector(team) != "" {
+				last.Selector = map[string]string{"number": c.selector(team)}
+			}
+			store.asks(last)
+		}
+		if taken := len(store.takesAll(byRed)); taken != c.want {
+			t.Errorf("%s: red has taken %d of %d leases, want %d", name, taken, c.proxies*c.maxLeases, c.want)
+		}
 	}
 }
 

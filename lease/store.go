@@ -118,8 +118,8 @@ type Request struct {
 	// ones do. Defaults to the part without a name.
 	Part string
 	// Owner names the team that asks, such as the name of a token. While several have asked within ten minutes, [Memory] keeps a few
-	// leases free for each, and a proxy that mostly one reports as [Failed] is suspended only for that one. A store may ignore it, and a
-	// server sets it itself. Defaults to one unnamed owner.
+	// leases free for each, together at most a quarter. A proxy that mostly one reports as [Failed] is suspended only for that one. A
+	// store may ignore it, and a server sets it itself. Defaults to one unnamed owner.
 	Owner string
 	// Attempt is the number of earlier attempts of the caller's request. Under a policy that prefers some proxies, [Memory] gives every
 	// third and fourth attempt another kind. A store may ignore it, and a server counts the attempts itself. Defaults to 0.
