@@ -35,6 +35,7 @@ type diagnosed struct {
 	sessions, logins bool // each worker has a session; it keeps its cookie, and logs in again after a 401
 	workers, proxies int
 	follows          bool // workers follow redirects
+	constant         bool // the proxies are known to have one exit each
 	separate         bool // each worker has a transport of its own, as in a process of its own
 }
 
@@ -64,6 +65,7 @@ func (c diagnosed) run(t *testing.T, length time.Duration) (all []traffic.Diagno
 	}
 	for i := range c.proxies {
 		e := lease.Endpoint{Namespace: "default", Name: fmt.Sprint("p", i), Scheme: "http", Host: "192.0.2.1", Port: 3128, User: secret.New(fmt.Sprint(i))}
+		e.ConstantExit = c.constant
 		store.Set(lease.Candidate{Key: e.FullName(), Endpoint: e, MaxLeases: 10, Healthy: true})
 	}
 	base := &http.Transport{DialContext: mocknet.InMemory(t).Everywhere(c.site)} // the handler plays all proxies and the site
@@ -250,6 +252,24 @@ func TestALoginThatIsForbiddenElsewhereIsNoBan(t *testing.T) {
 		})
 		if firstFinding(d).Kind != "login_bound_to_address" {
 			t.Errorf("%d proxies: %+v", proxies, d)
+		}
+	}
+}
+
+func TestARefusedProxyMayRotate(t *testing.T) {
+	for _, status := range []int{http.StatusTooManyRequests, http.StatusForbidden} {
+		for _, constant := range []bool{false, true} {
+			d, _ := last(t, 40*time.Second, func() diagnosed {
+				return diagnosed{workers: 1, proxies: 1, constant: constant, site: siteOf(func(w http.ResponseWriter, _ *http.Request, _, page int) {
+					if page > 10 {
+						w.WriteHeader(status)
+					}
+					product(w, page)
+				})}
+			})
+			if one := firstFinding(d); one.Kind == "" || strings.Contains(one.Remedy, "--proxies-rotating") == constant {
+				t.Errorf("status %d, constant exit %t: got %+v", status, constant, d)
+			}
 		}
 	}
 }

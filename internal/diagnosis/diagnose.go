@@ -44,9 +44,9 @@ func (f *Facts) findings() []finding {
 	add(f.blockPage(), f.blockStatus())
 	if add(f.spentQuota()) {
 		add(f.banned())
-		return all // the refusals, the waits and the losses are its effects
+		return f.withRotation(all) // the refusals, the waits and the losses are its effects
 	}
-	return f.withInspection(f.withRefusals(all))
+	return f.withRotation(f.withInspection(f.withRefusals(all)))
 }
 
 // withRefusals adds the findings on refusals and their effects.

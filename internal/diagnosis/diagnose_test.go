@@ -190,6 +190,44 @@ func TestDiagnose(t *testing.T) {
 	}
 }
 
+func TestFewRefusedProxiesMayRotate(t *testing.T) {
+	few := func(n int) func(*Facts) {
+		return func(f *Facts) { f.Healthy, f.Used, f.MayRotate = n, n, true }
+	}
+	banned := func(f *Facts) { f.Cooling, f.Banned = 1, proxies(1, Proxy{Served: true, Until: noon.Add(time.Hour)}) }
+	for name, test := range map[string]struct {
+		change func(*Facts)
+		want   int
+	}{
+		"a limit":         {both(few(1), limited(neutral)), 1},
+		"a slowdown":      {both(few(3), limited(neutral), unconfirmed), 1},
+		"a ban":           {both(few(1), banned), 1},
+		"a ban and limit": {both(few(3), limited(own), banned), 1},
+		"a block":         {both(few(2), refusing(Series{Served: true, Passing: true, Status: 429})), 1},
+		"a spent quota":   {both(few(1), unserved, waiting(lease.NoMatch{Considered: 1, AtCapacity: 1, Paced: 1}), func(f *Facts) { f.QuotaReset = noon.Add(time.Hour) }), 1},
+
+		"four proxies":      {both(few(4), limited(own)), 0},
+		"known exits":       {both(few(1), limited(neutral), func(f *Facts) { f.MayRotate = false }), 0},
+		"a limit for all":   {both(few(3), limited(shared)), 0},
+		"a spent key":       {both(few(1), unserved, stating(lease.Quota{Limit: 60, Reset: time.Hour, Shared: true})), 0},
+		"an outage":         {both(few(1), refusing(Series{Served: true, Passing: true, Status: 503})), 0},
+		"too little to use": {both(few(1), waiting(lease.NoMatch{Considered: 1, AtCapacity: 1})), 0},
+	} {
+		f := healthy()
+		test.change(&f)
+		d, got := Diagnose(f), 0
+		for _, one := range d.Findings {
+			remedy := AfterShutdown(one).Remedy
+			if got += strings.Count(remedy, "--proxies-rotating"); strings.Contains(remedy, `"proxyfleet `) {
+				t.Errorf("%s: without a server, the remedy is %q", name, remedy)
+			}
+		}
+		if got != test.want || len(d.Findings) == 0 {
+			t.Errorf("%s: want the flag %d times, got %+v", name, test.want, d)
+		}
+	}
+}
+
 func TestTextsOfSitesAndClientsStayText(t *testing.T) {
 	f := healthy()
 	f.Target, f.Minute.Suspected = "a\x1b[2J\n"+strings.Repeat("b", 300), 9

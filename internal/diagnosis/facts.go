@@ -29,6 +29,8 @@ type Facts struct {
 	Used, Tunneling int
 	// Banned are the proxies in the long cooldown of a ban. Unreached are the healthy ones that do not get through.
 	Banned, Unreached []Proxy
+	// MayRotate reports whether a proxy of the crawl is treated as one address, although that is not known.
+	MayRotate bool
 
 	// Learned is what the lease store knows about the limits of the target, and Rule the rule that applies to it. Both may be zero.
 	Learned   lease.LearnedPace

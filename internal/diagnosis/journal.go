@@ -99,7 +99,7 @@ func (j *Journal) trim(now time.Time) {
 func (j *Journal) Granted(target string, proxy *lease.Candidate) {
 	j.update(target, func(r *record, now time.Time) {
 		r.current().Grants++
-		r.pair(proxy.Key, now)
+		r.pair(proxy.Key, now).mayRotate = !proxy.Endpoint.Rotating && !proxy.Endpoint.ConstantExit
 	})
 }
 

@@ -62,6 +62,7 @@ type pair struct {
 	used, tunneled time.Time
 	inTunnel       bool // its latest success was
 	reached        bool
+	mayRotate      bool // see Facts.MayRotate
 	erring         bool // its latest failure was an error of the site, which it has thus reached
 	detected       bool // its latest reported refusal was, so that a short cooldown is a rest
 	served         [witnesses]bool
@@ -273,6 +274,7 @@ func (r *record) addProxies(f *Facts) {
 		if f.Now.Sub(p.tunneled) <= time.Minute {
 			f.Tunneling++
 		}
+		f.MayRotate = f.MayRotate || p.mayRotate
 		lasting := p.failures >= several && p.outdone || p.failures > 0 && p.until.Sub(r.lastAnswer) >= silence
 		if lasting && f.Now.Sub(p.until) <= troubleMemory {
 			f.Unreached = append(f.Unreached, Proxy{Name: name, Since: p.since, Served: p.reached})
