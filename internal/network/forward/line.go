@@ -19,8 +19,11 @@ import (
 // ErrHTTP2 means that a server has answered a request of HTTP/1.1 with a frame of HTTP/2.
 var ErrHTTP2 = errors.New("the server speaks only HTTP/2")
 
-// Line is a connection of HTTP/1.1 for requests without a body or an upgrade, one at a time. Unlike [http.Transport] it has no
-// goroutines: passing a request through those takes about a seventh of the CPU time of a page.
+// Line is a connection of HTTP/1.1 for requests without a body or an upgrade, one at a time. Unlike [http.Transport] it passes
+// no request through goroutines, which takes about a seventh of the CPU time of a page.
+//
+// Bytes that arrive while no request is open must not become the next response. Where [Pending] cannot find them, a goroutine
+// waits for them between two requests. It ends when the socket is closed.
 type Line struct {
 	conn, socket net.Conn
 	limit        io.LimitedReader // of a head
@@ -29,25 +32,59 @@ type Line struct {
 	timeout      time.Duration
 	maxHead      int64
 	used         bool
-	free         atomic.Bool // the last response has been read to its end
+	free         atomic.Bool   // the last response has been read to its end
+	watched      bool          // Pending does not know the socket
+	arrived      chan struct{} // closed when the goroutine has read a byte or an error; nil if there is no goroutine
 }
 
 // NewLine returns a line over conn, which must support deadlines. The socket is the connection below all its layers. The limits
 // for the head of a response are those of settings, and must be set.
 func NewLine(conn, socket net.Conn, settings *http.Transport) *Line {
 	l := &Line{conn: conn, socket: socket, out: bufio.NewWriter(conn), timeout: settings.ResponseHeaderTimeout, maxHead: settings.MaxResponseHeaderBytes}
-	l.limit.R, l.in = conn, bufio.NewReader(&l.limit)
+	l.limit = io.LimitedReader{R: conn, N: l.maxHead}
+	l.in, l.watched = bufio.NewReader(&l.limit), !knowsPending(socket)
 	return l
 }
 
 // Reusable reports whether the line can take another request: the server has sent one whole response, and nothing since.
 func (l *Line) Reusable() bool {
-	if !l.free.Load() || Pending(l.socket) > 0 {
+	if !l.free.Load() {
 		return false
 	}
-	_ = l.conn.SetReadDeadline(time.Unix(1, 0)) // so only buffers are read
+	if !l.watched {
+		return Pending(l.socket) == 0 && l.buffersAreEmpty()
+	}
+	select {
+	case <-l.arrived:
+		return false
+	default:
+		return true
+	}
+}
+
+// buffersAreEmpty reports whether the layers above the socket hold no byte and no error. It leaves an expired read deadline.
+func (l *Line) buffersAreEmpty() bool {
+	_ = l.conn.SetReadDeadline(time.Unix(1, 0))
 	_, err := l.in.Peek(1)
 	return errors.Is(err, os.ErrDeadlineExceeded)
+}
+
+// release frees the line after a whole response.
+func (l *Line) release() {
+	l.limit.N = l.maxHead
+	if l.watched {
+		if !l.buffersAreEmpty() { // the next request may come before the goroutine runs
+			return
+		}
+		_ = l.conn.SetReadDeadline(time.Time{})
+		arrived := make(chan struct{})
+		l.arrived = arrived
+		go func() {
+			defer close(arrived)
+			_, _ = l.in.Peek(1) // the next read gets the same byte or error
+		}()
+	}
+	l.free.Store(true)
 }
 
 // RoundTrip sends a request, and calls GotConn and Got1xxResponse of its trace. An error closes the line. If the server had closed
@@ -80,7 +117,9 @@ func (l *Line) exchange(req *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	_ = l.out.Flush() // the read fails too, but gets an alert or an answer that came before the reset
-	l.limit.N = l.maxHead
+	if l.arrived != nil {
+		<-l.arrived
+	}
 	resp, err := l.readHead(req, trace, reused)
 	switch {
 	case err != nil && l.limit.N == 0:
@@ -148,7 +187,7 @@ func (b *lineBody) end(err error) error {
 	complete := errors.Is(err, io.EOF)
 	switch first := b.unwatch(); {
 	case first && complete && !b.last:
-		b.line.free.Store(true)
+		b.line.release()
 	case first:
 		b.line.close()
 	case !complete && b.ctx.Err() != nil:

@@ -3,13 +3,14 @@ package forward
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"net/http/httptrace"
 	"net/textproto"
-	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -25,7 +26,7 @@ const (
 )
 
 // lineTo returns a line to a server that sends one response for each request, and then nothing. It closes after a form feed.
-func lineTo(near, far net.Conn, responses ...string) *Line {
+func lineTo(near, socket, far net.Conn, responses ...string) *Line {
 	go func() {
 		in := bufio.NewReader(far)
 		defer far.Close()
@@ -38,7 +39,7 @@ func lineTo(near, far net.Conn, responses ...string) *Line {
 		}
 		io.Copy(io.Discard, in)
 	}()
-	return NewLine(near, near, &http.Transport{ResponseHeaderTimeout: time.Minute, MaxResponseHeaderBytes: 200})
+	return NewLine(near, socket, &http.Transport{ResponseHeaderTimeout: time.Minute, MaxResponseHeaderBytes: 200})
 }
 
 // fetch describes the result of a request.
@@ -87,7 +88,7 @@ func TestLine(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				near, far := net.Pipe()
 				defer near.Close()
-				l := lineTo(near, far, page, c.response)
+				l := lineTo(near, near, far, page, c.response)
 				first, cancel := context.WithCancel(t.Context())
 				fetch(first, l)
 				cancel() // which must not affect the next request
@@ -101,22 +102,45 @@ func TestLine(t *testing.T) {
 	}
 }
 
+// tunnel is a connection of a custom dialer, which hides its socket.
+type tunnel struct{ net.Conn }
+
 func TestLineNoticesLateBytes(t *testing.T) {
-	if runtime.GOOS != "linux" {
-		t.Skip("only Linux tells what a socket holds")
+	site := httptest.NewTLSServer(nil) // for its certificate
+	defer site.Close()
+	trust := site.Client().Transport.(*http.Transport).TLSClientConfig.Clone()
+	trust.ServerName = "example.com"
+	for name, c := range map[string]struct {
+		hidden bool
+		layers int
+	}{
+		"a socket": {false, 0}, "TLS": {false, 1}, "TLS in TLS": {false, 2},
+		"no socket": {true, 0}, "TLS without a socket": {true, 1}, "TLS in TLS without a socket": {true, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			listener, err := net.Listen("tcp", "127.0.0.1:0")
+			testenv.Check(t, err)
+			defer listener.Close()
+			socket, err := net.Dial("tcp", listener.Addr().String())
+			testenv.Check(t, err)
+			defer socket.Close()
+			far, err := listener.Accept()
+			testenv.Check(t, err)
+			if c.hidden {
+				socket = tunnel{socket}
+			}
+			near := socket
+			for range c.layers {
+				near, far = tls.Client(near, trust), tls.Server(far, site.TLS)
+			}
+			l := lineTo(near, socket, far, page, page, page)
+			for range 3 {
+				if got := fetch(t.Context(), l); got != "200 ok" || !l.Reusable() {
+					t.Fatalf("got %q and reusable %t", got, l.Reusable())
+				}
+			}
+			io.WriteString(far, page)
+			poll.Until(t, "the line is not reusable", func() bool { return !l.Reusable() })
+		})
 	}
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	testenv.Check(t, err)
-	defer listener.Close()
-	near, err := net.Dial("tcp", listener.Addr().String())
-	testenv.Check(t, err)
-	defer near.Close()
-	far, err := listener.Accept()
-	testenv.Check(t, err)
-	l := lineTo(near, far, page)
-	if got := fetch(t.Context(), l); !l.Reusable() {
-		t.Fatalf("the line is not reusable after %q", got)
-	}
-	io.WriteString(far, page)
-	poll.Until(t, "the line is not reusable", func() bool { return !l.Reusable() })
 }

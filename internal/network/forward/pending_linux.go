@@ -19,3 +19,9 @@ func Pending(conn net.Conn) (n int) {
 	}
 	return n
 }
+
+// knowsPending reports whether [Pending] is exact for a connection.
+func knowsPending(conn net.Conn) bool {
+	_, ok := conn.(*net.TCPConn)
+	return ok
+}
