@@ -33,7 +33,7 @@ func TestBills(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			u := &user{T: t, world: world.New(t), program: program, home: t.TempDir()}
+			u := &user{TB: t, world: world.New(t), program: program, home: t.TempDir()}
 			u.proxies = []*world.Proxy{u.world.StartProxy(world.ProxyConfig{})}
 			u.list = u.world.Write("proxies.txt", u.proxies[0].URL)
 			u.env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + u.home, "TMPDIR=" + u.home}
@@ -115,7 +115,7 @@ const (
 )
 
 func testForbiddenSitesLeaveTheVendorInService(u *user) {
-	f := startVendorFleet(u.T, u.program, "Bright Data", world.VendorConfig{})
+	f := startVendorFleet(u.TB, u.program, "Bright Data", world.VendorConfig{})
 	for _, mark := range []string{"Proxy-Status: " + forbiddenSite, "X-Brd-Err-Code: policy_20130"} {
 		f.vendor.Refuse(&world.Answer{Status: http.StatusPaymentRequired, Header: mark})
 		for i := range 8 {
@@ -130,7 +130,7 @@ func testForbiddenSitesLeaveTheVendorInService(u *user) {
 }
 
 func testSpentZone(u *user) {
-	f := startVendorFleet(u.T, u.program, "Bright Data", world.VendorConfig{})
+	f := startVendorFleet(u.TB, u.program, "Bright Data", world.VendorConfig{})
 	f.vendor.Refuse(&world.Answer{Status: http.StatusBadGateway, Header: "Proxy-Status: " + spentZone})
 	if _, err := f.get("wait=0s", "https://"+world.Host(0)+"/"); err == nil {
 		u.Error("a spent zone serves a page")
@@ -140,7 +140,7 @@ func testSpentZone(u *user) {
 
 // signingVendor returns the address of a proxy that answers all HTTPS itself, and a file with its CA. That covers example.com.
 func signingVendor(u *user, answer http.HandlerFunc) (address, ca string) {
-	network := mocknet.Loopback(u.T)
+	network := mocknet.Loopback(u.TB)
 	inside := network.StartSite(mocknet.SiteConfig{Secure: true}, answer)
 	vendor := network.StartProxy(mocknet.ProxyConfig{Dial: func(ctx context.Context, kind, _ string) (net.Conn, error) {
 		return network.Dial(ctx, kind, inside.Listener.Addr().String())

@@ -18,9 +18,9 @@ import (
 )
 
 var (
-	browserProxies = flag.Int("browser-proxies", 4, "the proxies of TestBrowserAtALimit")
+	browserProxies = flag.Int("browser-proxies", 4, "the proxies of BenchmarkBrowserAtALimit")
 	browserRate    = flag.Int("browser-rate", 6, "the documents that its site allows an address in a minute")
-	browserTime    = flag.Duration("browser-time", 270*time.Second, "the time in which that site allows all pages of the test")
+	browserTime    = flag.Duration("browser-time", 270*time.Second, "the time in which that site allows all pages of the benchmark")
 )
 
 // browserBurst is the documents that an address gets at once, and assetsPerPage the images of each.
@@ -29,17 +29,41 @@ const browserBurst, assetsPerPage = 3, 30
 // trustRun is the start of a script that makes [user.chromium] trust the CA of its run.
 const trustRun = `export SPKI=$(openssl x509 -in "$SSL_CERT_FILE" -pubkey -noout | openssl pkey -pubin -outform der | openssl dgst -sha256 -binary | base64)`
 
-// The Playwright example loads pages from nginx, which limits the documents of each address and not their images.
+// browserLimit is a site that limits the documents of each address, and not their images.
+type browserLimit struct{ addresses, perMinute int }
+
+// allows returns the pages that all addresses may get in some time.
+func (l browserLimit) allows(d time.Duration) float64 {
+	return float64(l.addresses) * (browserBurst + d.Minutes()*float64(l.perMinute))
+}
+
+// The Playwright example loses no page and no image at a limit, and the summary counts what nginx has logged.
 // It is not parallel, because two browsers leave the clients of other tests too little CPU.
 func TestBrowserAtALimit(t *testing.T) {
+	for name, c := range startBrowsers(t, browserLimit{addresses: 3, perMinute: 6}, 30*time.Second) {
+		t.Run(name, func(t *testing.T) { c.check(t) })
+	}
+}
+
+// BenchmarkBrowserAtALimit reports which share of the limit the Playwright example gets. It needs an idle machine.
+func BenchmarkBrowserAtALimit(b *testing.B) {
+	limit := browserLimit{*browserProxies, *browserRate}
+	for name, c := range startBrowsers(b, limit, *browserTime) {
+		b.ReportMetric(float64(c.pages)/limit.allows(c.check(b)), name+"-share")
+	}
+	b.ReportMetric(0, "ns/op")
+}
+
+// startBrowsers starts a crawl with TLS inspection and one without, each of as many pages as its nginx allows in some time.
+func startBrowsers(t testing.TB, limit browserLimit, length time.Duration) map[string]browserCrawl {
 	program, w := world.Build(t), world.New(t)
 	hosts := []string{"www." + world.Host(0), "img." + world.Host(0), "static." + world.Host(0), world.Host(1)}
 	var exits []string
-	for i := range *browserProxies {
+	for i := range limit.addresses {
 		exits = append(exits, w.Address(i+1))
 	}
 	shared := user{
-		T: t, world: w, program: program, patience: 10 * time.Minute,
+		TB: t, world: w, program: program, patience: 10 * time.Minute,
 		probeURL: fmt.Sprintf("https://%s:%d/", hosts[0], realproxy.Nginx(t, w.Certificate(), "return 204;")),
 		list:     w.Write("proxies.txt", strings.Join(realproxy.Exits(t, strings.Join(hosts, " "), exits...), "\n")),
 	}
@@ -48,9 +72,9 @@ func TestBrowserAtALimit(t *testing.T) {
 
 	crawls := map[string]browserCrawl{} // both start before the first is checked, because they mostly wait
 	for name, flags := range map[string][]string{"passthrough": nil, "inspected": {"--gateway-inspect", "*." + world.Host(0)}} {
-		c := browserCrawl{user: shared, log: filepath.Join(t.TempDir(), "access.log"), pages: int(allowedPages(*browserTime))}
+		c := browserCrawl{user: shared, log: filepath.Join(t.TempDir(), "access.log"), pages: int(limit.allows(length))}
 		port := realproxy.Nginx(t, w.Certificate(), shopDirectives(c.log, hosts[1:]),
-			fmt.Sprintf("limit_req_zone $binary_remote_addr zone=address:1m rate=%dr/m;", *browserRate), "log_format brief '$msec $status $request_uri';")
+			fmt.Sprintf("limit_req_zone $binary_remote_addr zone=address:1m rate=%dr/m;", limit.perMinute), "log_format brief '$msec $status $request_uri';")
 		command := []string{"sh", "-c", trustRun + `; exec node "$@"`, "sh", example}
 		for i := range c.pages {
 			command = append(command, fmt.Sprintf("https://%s:%d/p/%d", hosts[0], port, i))
@@ -61,14 +85,7 @@ func TestBrowserAtALimit(t *testing.T) {
 		c.job = c.startWhenReady(len(exits), append(flags, "--gateway-ask-login"), command...)
 		crawls[name] = c
 	}
-	for name, c := range crawls {
-		t.Run(name, c.check)
-	}
-}
-
-// allowedPages returns what the site allows all addresses in some time.
-func allowedPages(d time.Duration) float64 {
-	return float64(*browserProxies) * (browserBurst + d.Minutes()*float64(*browserRate))
+	return crawls
 }
 
 // shopDirectives returns a site whose documents have their images on some hosts. A return would come before the limit.
@@ -91,20 +108,23 @@ type browserCrawl struct {
 	log       string // the path of nginx's
 }
 
-func (c browserCrawl) check(t *testing.T) {
-	c.T = t
+// check waits for the end of the crawl, and returns how long it has taken.
+func (c browserCrawl) check(t testing.TB) time.Duration {
+	c.TB = t
 	output, said := c.finish(c.job, 0), c.job.stderr.String()
 	t.Logf("the end of standard error:\n%s", said[max(0, len(said)-2500):])
 	if got := strings.Count(output, "200 https://"); got != c.pages || strings.Contains(said, "Timeout") {
 		t.Errorf("%d of %d pages have loaded, or a load has timed out", got, c.pages)
 	}
 	counts, took := c.logged(t)
-	share := float64(c.pages) / allowedPages(took)
-	t.Logf("%d pages in %v are %.2f of what the site allows; nginx has logged %v", c.pages, took.Round(time.Second), share, counts)
+	t.Logf("%d pages in %v; nginx has logged %v", c.pages, took.Round(time.Second), counts)
 	// Tests of other packages add network interfaces, and Chromium then aborts its requests.
 	const aborted = 2
-	if share < 0.8 || counts["200 a"] < (c.pages-aborted)*assetsPerPage {
-		t.Error("the crawl is too slow, or has lost images")
+	if counts["200 a"] < (c.pages-aborted)*assetsPerPage {
+		t.Error("the crawl has lost images")
+	}
+	if counts["429 p"] > 2*c.pages { // learning the pace costs up to six for each address
+		t.Error("the site has refused too many documents")
 	}
 	failed := strconv.Itoa(strings.Count(said, "net::ERR_NETWORK_CHANGED"))
 	if c.inspected { // a 429 that reaches the browser counts
@@ -114,10 +134,11 @@ func (c browserCrawl) check(t *testing.T) {
 	if !regexp.MustCompile(row).MatchString(said) || strings.Contains(said, "traffic to "+world.Host(1)) {
 		t.Errorf("the summary has no row %s, or has advice on the CDN", row)
 	}
+	return took
 }
 
 // logged returns the number of requests by status and folder, and the time from the first to the last.
-func (c browserCrawl) logged(t *testing.T) (counts map[string]int, took time.Duration) {
+func (c browserCrawl) logged(t testing.TB) (counts map[string]int, took time.Duration) {
 	text, err := os.ReadFile(c.log)
 	testenv.Check(t, err)
 	counts = map[string]int{}

@@ -57,7 +57,7 @@ func testSelenium(u *user) {
 
 // The example gets 20 pages of a site that gives each address 3, and loads each page from one address.
 func testPlaywright(u *user) {
-	dir := npmInstall(u.T, "../../../examples/playwright")
+	dir := npmInstall(u.TB, "../../../examples/playwright")
 	u.world.Sites.SetHTML(world.Host(0), pageWithParts)
 	u.world.Sites.Limit(world.Host(0), threePages())
 	u.env = append(u.env, "CHROMIUM="+u.chromium(), "XDG_CURRENT_DESKTOP=GNOME") // where Chromium ignores the variables

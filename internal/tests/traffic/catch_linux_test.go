@@ -52,7 +52,7 @@ func TestCatchDirect(t *testing.T) {
 	for name, test := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			u := &user{T: t, world: world.New(t), program: world.Program(dir + "/proxyfleet"), home: t.TempDir()}
+			u := &user{TB: t, world: world.New(t), program: world.Program(dir + "/proxyfleet"), home: t.TempDir()}
 			var list strings.Builder
 			for range 12 {
 				p := u.world.StartProxy(world.ProxyConfig{})

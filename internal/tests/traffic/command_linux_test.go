@@ -25,7 +25,7 @@ import (
 
 // user has a list of proxies, and runs commands through it.
 type user struct {
-	*testing.T
+	testing.TB
 	world   *world.World
 	program world.Program
 	proxies []*world.Proxy
@@ -77,7 +77,7 @@ func TestCommand(t *testing.T) {
 }
 
 func newUser(t *testing.T, program world.Program, proxies int) *user {
-	u := &user{T: t, world: world.New(t), program: program, home: t.TempDir()}
+	u := &user{TB: t, world: world.New(t), program: program, home: t.TempDir()}
 	var list strings.Builder
 	for range proxies {
 		p := u.world.StartProxy(world.ProxyConfig{})

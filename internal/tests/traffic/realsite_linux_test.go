@@ -70,7 +70,7 @@ func TestRealSite(t *testing.T) {
 		return fmt.Sprintf("https://%s:%d/", world.Host(0), realproxy.Nginx(t, w.Certificate(), directives, global...))
 	}
 	shared := user{
-		T: t, program: program, probeURL: site("return 204;"), patience: 8 * time.Minute,
+		TB: t, program: program, probeURL: site("return 204;"), patience: 8 * time.Minute,
 		list: w.Write("proxies.txt", strings.Join(realproxy.Exits(t, world.Host(0), exits...), "\n")),
 	}
 	trust := "SSL_CERT_FILE=" + w.Write("ca.pem", w.CA)

@@ -13,7 +13,7 @@ import (
 )
 
 // documentedLine returns the line of docs/guides/vendors.md for a vendor, with the account and the address of its mock.
-func documentedLine(t *testing.T, vendor, address string) string {
+func documentedLine(t testing.TB, vendor, address string) string {
 	t.Helper()
 	page, err := os.ReadFile("../../../docs/guides/vendors.md")
 	testenv.Check(t, err)
@@ -27,12 +27,12 @@ func documentedLine(t *testing.T, vendor, address string) string {
 // vendorFleet is a fleet whose only proxy is a vendor's.
 type vendorFleet struct {
 	*world.Fleet
-	t      *testing.T
+	t      testing.TB
 	world  *world.World
 	vendor *world.Vendor
 }
 
-func startVendorFleet(t *testing.T, p world.Program, name string, c world.VendorConfig, flags ...string) vendorFleet {
+func startVendorFleet(t testing.TB, p world.Program, name string, c world.VendorConfig, flags ...string) vendorFleet {
 	t.Helper()
 	w := world.New(t)
 	c.Format = world.LoginFormats()[name]
