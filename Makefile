@@ -147,12 +147,14 @@ lint: ## Check formatting, go.mod, the linters' rules, and that what is generate
 	cd tools/api && go mod tidy -diff
 	cd tools/release && go mod tidy -diff
 	cd tools/openapi && go mod tidy -diff
+	cd internal/tests/toxiproxy && go mod tidy -diff
 	cd hack/testenv/k8s/kubeall && go mod tidy -diff
 	cd examples/colly && go mod tidy -diff && go vet ./...
 	cd examples/tlsclient && go mod tidy -diff && go vet ./...
 	go build -C tools -ldflags '-s -w' -o ../bin/_lint/ github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 	bin/_lint/golangci-lint run
 	cd tools/api && ../../bin/_lint/golangci-lint run
+	cd internal/tests/toxiproxy && ../../../bin/_lint/golangci-lint run
 	hack/lint-python.sh
 	rm -rf bin/_generated
 	$(call GENERATE,bin/_generated)

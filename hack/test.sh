@@ -121,8 +121,17 @@ withoutDetector() {
 	return $status
 }
 
+# brokenProxies runs tests that mostly wait for timeouts, so it takes none of the jobs.
+brokenProxies() {
+	cd internal/tests/toxiproxy # a module of its own
+	plain "broken proxies" ./...
+	return $status
+}
+
 build
 if [[ $half == test-backends ]]; then
+	brokenProxies &
+	waiting=$!
 	withoutDetector &
 	beside=$!
 	if ((jobs > 1)); then jobs=$((jobs - 1)); else wait $beside || status=1; fi
@@ -139,6 +148,7 @@ else
 	cd examples/tlsclient # a module of its own
 	plain "no race detector" ./...
 	wait $beside || status=1
+	wait $waiting || status=1
 fi
 slowest
 cat "$work"/events.* | "$work/testreport" summary
