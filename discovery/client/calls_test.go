@@ -85,7 +85,7 @@ func (d *distant) page(r lease.Request) error {
 	if err != nil {
 		return err
 	}
-	ctx := v.Background(d.Context())
+	ctx := v.Background().Queued(d.Context())
 	id := grant.Leases[0].ID
 	return errors.Join(d.client.Report(ctx, id, lease.Report{Outcome: lease.OK}), d.client.Release(ctx, id))
 }

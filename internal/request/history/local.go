@@ -231,12 +231,7 @@ func (v *local) Complete(r lease.Report) lease.Report {
 	return r
 }
 
-func (v *local) Background(ctx context.Context) context.Context {
-	if v.backlog == nil {
-		return ctx
-	}
-	return keeper.Deferrable(ctx)
-}
+func (v *local) Background() keeper.Mark { return keeper.Mark{Deferrable: v.backlog != nil} }
 
 func (v *local) Settle() {
 	if v.backlog == nil {

@@ -229,7 +229,9 @@ func (v *remote) Complete(r lease.Report) lease.Report {
 	return r
 }
 
-func (v *remote) Background(ctx context.Context) context.Context {
+func (v *remote) Background() keeper.Mark { return keeper.Mark{Queued: v.queued} }
+
+func (v *remote) queued(ctx context.Context) context.Context {
 	if v.unsupported {
 		return ctx
 	}

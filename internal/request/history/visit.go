@@ -44,8 +44,8 @@ type Visit interface {
 
 	// Complete adds to a report what only the history knows.
 	Complete(r lease.Report) lease.Report
-	// Background returns a context with which a report or a release may be queued behind the events of the visit.
-	Background(ctx context.Context) context.Context
+	// Background returns the mark with which a report or a release may be queued behind the events of the visit.
+	Background() keeper.Mark
 	// Settle waits for a moment until the store knows all that was queued, because that concerns the client's next call.
 	Settle()
 	// Close lets a server forget the visit. Later calls begin it anew.

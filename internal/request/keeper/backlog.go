@@ -26,18 +26,6 @@ type Backlog struct {
 	calls int
 }
 
-type deferrableKey struct{}
-
-// Deferrable is a [Mark] for the successes and releases that may go to the [Backlog].
-func Deferrable(ctx context.Context) context.Context {
-	return context.WithValue(ctx, deferrableKey{}, true)
-}
-
-// allows reports whether a call with a mark may be deferred.
-func (b *Backlog) allows(mark Mark) bool {
-	return b != nil && mark(context.Background()).Value(deferrableKey{}) != nil
-}
-
 // do makes a call after the earlier ones on its lease.
 func (b *Backlog) do(id string, deferrable bool, call func()) {
 	if b == nil {

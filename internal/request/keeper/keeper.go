@@ -25,7 +25,7 @@ type Keeper struct {
 	// Failed receives the errors of the calls "renew", "report" and "release"; of a series of failed renewals only the first,
 	// and the one that shows the lease as [Lost]. It is called concurrently, and must not release the lease.
 	Failed func(l lease.Lease, call string, err error)
-	// Backlog takes the successes and releases that are [Deferrable]. It may be nil.
+	// Backlog takes the successes and releases that have Mark.Deferrable. It may be nil.
 	Backlog *Backlog
 }
 
@@ -88,12 +88,22 @@ func (l *Lease) IsDraining() bool {
 }
 
 // Release removes a user. After the last one it releases the lease, and no renewal is under way.
-func (l *Lease) Release() { l.ReleaseAs(unmarked) }
+func (l *Lease) Release() { l.ReleaseAs(Mark{}) }
 
-// Mark adds values to the context of a call of the store, as the history does to queue the call behind its own events.
-type Mark func(context.Context) context.Context
+// Mark says how a success or a release may be delivered. The zero value makes the caller wait for the store.
+type Mark struct {
+	// Deferrable lets the call go to the [Backlog].
+	Deferrable bool
+	// Queued adds a hint to the context, by which the client of a server queues the call behind other events. It may be nil.
+	Queued func(context.Context) context.Context
+}
 
-func unmarked(ctx context.Context) context.Context { return ctx }
+func (m Mark) apply(ctx context.Context) context.Context {
+	if m.Queued == nil {
+		return ctx
+	}
+	return m.Queued(ctx)
+}
 
 // ReleaseAs is like Release, but marks the call.
 func (l *Lease) ReleaseAs(mark Mark) {
@@ -107,8 +117,8 @@ func (l *Lease) ReleaseAs(mark Mark) {
 	l.mu.Unlock()
 	if last {
 		l.renewal.Wait()
-		l.keeper.Backlog.do(l.ID, l.keeper.Backlog.allows(mark), func() {
-			_ = l.call("release", func(ctx context.Context) error { return l.keeper.Store.Release(mark(ctx), l.ID) })
+		l.keeper.Backlog.do(l.ID, mark.Deferrable, func() {
+			_ = l.call("release", func(ctx context.Context) error { return l.keeper.Store.Release(mark.apply(ctx), l.ID) })
 		})
 	}
 }
@@ -127,7 +137,7 @@ func (l *Lease) SetIdle(idle bool) {
 }
 
 // Report reports an outcome, also after the release.
-func (l *Lease) Report(r lease.Report) error { return l.ReportAs(unmarked, r) }
+func (l *Lease) Report(r lease.Report) error { return l.ReportAs(Mark{}, r) }
 
 // ReportAs is like Report, but marks the call. Only Keeper.Failed gets the error of a call that may be deferred.
 func (l *Lease) ReportAs(mark Mark, r lease.Report) error {
@@ -135,7 +145,7 @@ func (l *Lease) ReportAs(mark Mark, r lease.Report) error {
 		l.notePacing(r.Target, true)
 	}
 	backlog := l.keeper.Backlog
-	if r.Outcome == lease.OK && backlog.allows(mark) { // after any other outcome, the next grant must heed the report
+	if r.Outcome == lease.OK && backlog != nil && mark.Deferrable { // after any other outcome, the next grant must heed the report
 		backlog.do(l.ID, true, func() { _ = l.report(mark, r) })
 		return nil
 	}
@@ -146,7 +156,7 @@ func (l *Lease) ReportAs(mark Mark, r lease.Report) error {
 
 func (l *Lease) report(mark Mark, r lease.Report) error {
 	return l.call("report", func(ctx context.Context) error {
-		err := l.keeper.Store.Report(mark(ctx), l.ID, r)
+		err := l.keeper.Store.Report(mark.apply(ctx), l.ID, r)
 		if r.Outcome == lease.Unreachable && errors.Is(err, lease.ErrInvalidResult) { // a short ban is the nearest that older stores know
 			return l.keeper.Store.Report(ctx, l.ID, lease.Report{Outcome: lease.Banned, Target: r.Target, RetryAfter: 30 * time.Second})
 		}

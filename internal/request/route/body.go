@@ -38,7 +38,7 @@ func newStreamedBody(x *transfer) io.ReadCloser {
 // setIdle lets the lease of a forgotten body expire. A gateway forgets none, and shares its leases.
 func (b *streamedBody) setIdle(idle bool) {
 	if !b.x.sender.cfg.Gateway {
-		b.x.attempt.lease.SetIdle(idle)
+		b.x.attempt.Lease.SetIdle(idle)
 	}
 }
 

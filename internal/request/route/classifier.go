@@ -28,8 +28,8 @@ func (c *classifier) newReply(ctx, of context.Context, origin *Request, a *attem
 	from, to := replyOf(p.request.Response), p.request.URL
 	p.rules = classify.Rules{
 		Custom: c.cfg.Classify, Export: c.cfg.Export,
-		Relayed: upstream.IsRelayed(p.request, &a.lease.Proxy), Rotating: a.rotating, Inspected: c.cfg.Gateway && to.Scheme == "https",
-		AfterRedirect: from != nil, IgnoreRetryAfter: a.lease.Pacing.IgnoreRetryAfter,
+		Relayed: upstream.IsRelayed(p.request, &a.Lease.Proxy), Rotating: a.Rotating, Inspected: c.cfg.Gateway && to.Scheme == "https",
+		AfterRedirect: from != nil, IgnoreRetryAfter: a.Lease.Pacing.IgnoreRetryAfter,
 		BlockPageURL: blockpage.IsDestination(p.signs, to) || (from != nil && blockpage.IsDestination(from.signs, to)),
 	}
 	return p
@@ -59,7 +59,7 @@ func (c *classifier) failure(p *reply, e *Error, sent bool) classify.Result {
 // seen returns the result of what a client of the API has seen, some time after its grant.
 func (c *classifier) seen(p *reply, s classify.Seen, sinceGrant time.Duration) classify.Result {
 	if s.Failure != "" {
-		return c.failure(p, s.Explain(p.attempt.rotating), s.Sent())
+		return c.failure(p, s.Explain(p.attempt.Rotating), s.Sent())
 	}
 	resp := s.Response()
 	if e := p.accept(resp); e != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/proxyfleet/fleet/internal/recent"
 	"github.com/proxyfleet/fleet/internal/request/classify"
 	"github.com/proxyfleet/fleet/internal/request/history"
+	"github.com/proxyfleet/fleet/internal/request/judge"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -49,14 +50,14 @@ func (r *reviews) noteReport(target string, took time.Duration) {
 // the body, because that may break off. It also takes later news: that the page was a block page, or that the redirect has led to one.
 type conclusion struct {
 	reply    *reply
-	judge    *judge
+	verdicts *verdicts
 	affinity *affinity
 	record   *record
 	reviews  *reviews
 	gateway  bool
 	abort    func() // ends the body
 
-	grace     time.Duration // as in reviews; 0 if the result is final
+	grace     time.Duration // in which the crawler may report the page; 0 if the result is final
 	deferred  history.End   // that the history gets at the end of the body, or after the grace period
 	defers    bool          // the history has not had it at the beginning
 	ended     time.Time     // of the body
@@ -64,12 +65,14 @@ type conclusion struct {
 	reported  atomic.Bool
 }
 
+func (c *conclusion) visit() history.Visit { return c.verdicts.judge.Visit }
+
 // begin tells the history how the request has ended, unless that must wait. Only the end of its body shows that a proxy has brought a page.
 func (c *conclusion) begin(end history.End) {
 	p := c.reply
-	isPage := p.attempt.result.Kind == classify.Served && p.resp != nil && !isEndless(p.resp)
+	isPage := p.attempt.Result.Kind == classify.Served && p.resp != nil && !isEndless(p.resp)
 	if c.grace == 0 && !isPage {
-		c.judge.reporter.visit.End(end)
+		c.visit().End(end)
 		return
 	}
 	c.deferred, c.defers = end, true
@@ -78,10 +81,10 @@ func (c *conclusion) begin(end history.End) {
 
 // end is called once, at the end of the body. It releases the lease.
 func (c *conclusion) end(how ending) {
-	a, reporter := c.reply.attempt, &c.judge.reporter
-	telling := a.suspected || !a.followsRedirect // the page behind a suspected redirect is no good one
-	if c.reply.looked && telling && !a.rotating && reporter.visit.Compares() {
-		reporter.visit.Looked(a.proxy, a.suspected) // a proxy that gets only block pages is offered last
+	a, visit := c.reply.attempt, c.visit()
+	telling := a.Suspected || !a.Follows // the page behind a suspected redirect is no good one
+	if c.reply.looked && telling && !a.Rotating && visit.Compares() {
+		visit.Looked(a.Proxy, a.Suspected) // a proxy that gets only block pages is offered last
 	}
 	c.record.count(c.reply.resultAfter(how, c.gateway))
 	c.ended = time.Now()
@@ -94,15 +97,15 @@ func (c *conclusion) end(how ending) {
 		time.AfterFunc(c.grace, func() { c.endGrace(how) })
 		return
 	case c.defers:
-		reporter.visit.End(c.deferred)
+		visit.End(c.deferred)
 	}
-	if !how.isBroken() && reporter.provesPace(a) {
-		reporter.report(a, lease.OK)
+	if !how.isBroken() && c.verdicts.judge.ProvesPace(&a.Attempt) {
+		c.verdicts.report(a, lease.OK)
 	}
 	a.release()
-	reporter.visit.Close()
-	if a.result.Kind == classify.Redirected { // the next request needs room on the same proxy
-		reporter.visit.Settle()
+	visit.Close()
+	if a.Result.Kind == classify.Redirected { // the next request needs room on the same proxy
+		visit.Settle()
 	}
 }
 
@@ -112,31 +115,29 @@ func (c *conclusion) endCutOff() {
 	defer a.release()
 	c.undecided.Store(false)
 	earlier.Attempts = earlier.Attempts[:len(earlier.Attempts)-1]
-	c.judge.reporter.visit.End(earlier)
-	c.revise(context.WithoutCancel(c.reply.request.Context()), a.revised(classify.BrokenOff()))
+	c.visit().End(earlier)
+	c.verdicts.revise(context.WithoutCancel(c.reply.request.Context()), a.Revised(classify.BrokenOff()), true)
 }
 
 // endGrace tells history and store what the page was. Block pages wait as long as the others, or they would seem to come in a row.
 func (c *conclusion) endGrace(how ending) {
-	a, reporter := c.reply.attempt, &c.judge.reporter
+	a, visit := c.reply.attempt, c.visit()
 	ctx := context.WithoutCancel(c.reply.request.Context())
-	accepted := c.undecided.Swap(false)
-	if !accepted {
-		c.revise(ctx, c.blocked(true))
+	if accepted := c.undecided.Swap(false); !accepted {
+		c.verdicts.revise(ctx, c.blocked(true), false)
 		return
 	}
-	reporter.visit.Weigh(ctx, c.judge.answer(a, a.result, c.record.attempts.retries))
-	reporter.visit.End(c.deferred)
+	c.verdicts.judge.Accept(ctx, &a.Attempt)
+	visit.End(c.deferred)
 	if !how.isBroken() {
-		reporter.report(a, lease.OK)
+		c.verdicts.report(a, lease.OK)
 	}
-	reporter.visit.Close()
+	visit.Close()
 }
 
 // reportBlocked takes the crawler's report that the page is a block page.
 func (c *conclusion) reportBlocked() {
-	again := c.reported.Swap(true)
-	if again || c.reply.attempt.result.IsRefusal() {
+	if c.reported.Swap(true) || c.reply.attempt.Result.IsRefusal() {
 		return
 	}
 	c.affinity.leaveBlocked(c.reply.attempt)
@@ -145,8 +146,8 @@ func (c *conclusion) reportBlocked() {
 	c.reviews.noteReport(c.reply.origin.Target, time.Since(c.ended))
 	switch {
 	case inTime: // endGrace does what remains
-	case !c.judge.reporter.visit.Compares(), c.reply.attempt.rotating:
-		c.revise(context.WithoutCancel(c.reply.request.Context()), c.blocked(false))
+	case !c.visit().Compares(), c.reply.attempt.Rotating:
+		c.verdicts.revise(context.WithoutCancel(c.reply.request.Context()), c.blocked(false), false)
 	default:
 		c.reportMissed()
 	}
@@ -154,24 +155,15 @@ func (c *conclusion) reportBlocked() {
 
 // reportMissed applies a report that has come after the comparisons have taken the page for good.
 func (c *conclusion) reportMissed() {
-	a, reporter := c.blocked(false), &c.judge.reporter
-	reporter.faults.countRefusal(a)
-	first := c.reviews.missed.Set(c.reply.origin.Target, true, missedInterval, isUnset)
-	if first {
-		report := reporter.reportOf(a, lease.Banned)
-		report.RetryAfter = missedCooldown
-		reporter.send(a, report)
-		reporter.visit.Settle()
+	a := c.blocked(false)
+	judge.CountRefusal(c.record.meter, a)
+	if c.reviews.missed.Set(c.reply.origin.Target, true, missedInterval, isUnset) {
+		c.verdicts.apply(c.verdicts.judge.ReportBan(a, missedCooldown))
+		c.visit().Settle()
 	}
 }
 
 // blocked returns the attempt as one that has got a block page.
-func (c *conclusion) blocked(compared bool) *attempt {
-	a := c.reply.attempt.revised(classify.ReportedBlock(compared))
-	a.released.Store(true)
-	return a
-}
-
-func (c *conclusion) revise(ctx context.Context, a *attempt) {
-	c.judge.revise(ctx, a, c.record.attempts.retries)
+func (c *conclusion) blocked(compared bool) *judge.Attempt {
+	return c.reply.attempt.Revised(classify.ReportedBlock(compared))
 }

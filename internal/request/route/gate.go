@@ -46,14 +46,14 @@ func (g *sendGate) BeforeWrite(ctx context.Context) (delay time.Duration, wanted
 	}
 	g.times.Update(g.key, g.interval+g.timeout, func(last sending) sending {
 		delay = g.delayAfter(last)
-		return sending{g.attempt.began, time.Now().Add(delay)}
+		return sending{g.attempt.Began, time.Now().Add(delay)}
 	})
 	return delay, true
 }
 
 // delayAfter returns the wait after a request. The interval may have shrunk since its grant, so the time between the grants bounds it.
 func (g *sendGate) delayAfter(last sending) time.Duration {
-	gap := min(g.interval, g.attempt.began.Sub(last.granted).Abs())
+	gap := min(g.interval, g.attempt.Began.Sub(last.granted).Abs())
 	return max(time.Until(last.sent.Add(gap)), 0)
 }
 
@@ -73,7 +73,7 @@ func (g *sendGate) takePermit(ctx context.Context) bool {
 
 // Failed lets another attempt send, if a retry would be allowed to.
 func (g *sendGate) Failed(sent bool) {
-	if sent && !g.attempt.mayResend {
+	if sent && !g.attempt.MayResend {
 		return
 	}
 	held := g.permitted.Swap(false)

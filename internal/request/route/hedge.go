@@ -37,9 +37,9 @@ type hedge struct {
 // patience returns the time after which a transfer is late, or 0 if it is not hedged. lateAfter is what the history suggests, or 0.
 func (h *hedge) patience(x *transfer, lateAfter time.Duration) time.Duration {
 	switch a := x.attempt; {
-	case h.hasCopy, x.rules.Custom != nil, !mayOverlap(x.request), a.followsRedirect && !a.rotating:
+	case h.hasCopy, x.rules.Custom != nil, !mayOverlap(x.request), a.Follows && !a.Rotating:
 		return 0
-	case !a.rotating:
+	case !a.Rotating:
 		return lateAfter << len(h.late)
 	case lateAfter == 0 && x.rules.Relayed: // no tunnel shows whether the exit is alive
 		return a.exitPatience
@@ -67,7 +67,7 @@ func (h *hedge) permits(req *http.Request, repeat lease.Repeat) permits {
 func (h *hedge) start(x *transfer, body io.ReadCloser, lateAfter time.Duration) time.Duration {
 	patience := h.patience(x, lateAfter)
 	h.leaveBehind(x)
-	x.gate.permits = h.permits(x.request, x.attempt.repeat)
+	x.gate.permits = h.permits(x.request, x.attempt.Repeat)
 	x.send(body, patience > 0 || len(h.late) > 0 || mayCopy(x))
 	return patience
 }
@@ -77,7 +77,7 @@ func (h *hedge) leaveBehind(next *transfer) {
 	if next.origin.Session == "" || len(h.late) == 0 || h.late[0].gate.permits.areTaken() {
 		return
 	}
-	if first := h.late[0].attempt; next.attempt.proxy != first.proxy || (first.rotating && first.fault != "") {
+	if first := h.late[0].attempt; next.attempt.Proxy != first.Proxy || (first.Rotating && first.Verdict().Fault != "") {
 		h.cancel(nil)
 	}
 }
@@ -154,8 +154,8 @@ func (h *hedge) isRunning() bool { return slices.ContainsFunc(h.late, (*transfer
 // markLate gives an attempt the result of being late, which is no refusal yet.
 func markLate(x *transfer) {
 	a := x.attempt
-	a.late, a.pending = true, true
-	a.setResult(classify.Late(x.exchange.Stage(), a.rotating))
+	a.late, a.Pending = true, true
+	a.setResult(classify.Late(x.exchange.Stage(), a.Rotating))
 }
 
 // markSilent notes that a late transfer gets a copy. A reused connection may have died while it was idle, which shows nothing about the
@@ -164,7 +164,7 @@ func (h *hedge) markSilent(x *transfer) {
 	h.hasCopy = true
 	x.attempt.silent = true
 	if x.exchange.Reused() {
-		x.attempt.result = classify.Result{}
+		x.attempt.Result = classify.Result{}
 	}
 }
 
@@ -240,8 +240,8 @@ func (h *hedge) awaitWinner(patience time.Duration) *transfer {
 // shown nothing.
 func (h *hedge) prefer(winner, latest *transfer) {
 	h.excuse()
-	if a := latest.attempt; a.pending {
-		a.result, a.pending = classify.Result{}, false
+	if a := latest.attempt; a.Pending {
+		a.Result, a.Pending = classify.Result{}, false
 	}
 	if latest != winner {
 		latest.abort()
@@ -280,14 +280,14 @@ func cannotConnect(x *transfer, result classify.Result) bool {
 // excuse notes that the late transfers were no slower than the page is.
 func (h *hedge) excuse() {
 	for _, x := range h.late {
-		x.attempt.result = classify.Result{}
+		x.attempt.Result = classify.Result{}
 	}
 }
 
 // cancel ends all late transfers but one, which may be nil.
 func (h *hedge) cancel(except *transfer) {
 	for _, x := range h.late {
-		x.attempt.pending = false
+		x.attempt.Pending = false
 		if x != except {
 			x.abort()
 		}
@@ -300,7 +300,7 @@ func (h *hedge) cancel(except *transfer) {
 
 // mayCopy reports whether a transfer that stays silent may get a copy. Without Config.Patient it times out, and is retried.
 func mayCopy(x *transfer) bool {
-	return x.sender.cfg.Patient && x.attempt.mayResend && mayOverlap(x.request)
+	return x.sender.cfg.Patient && x.attempt.MayResend && mayOverlap(x.request)
 }
 
 // copyAfter returns the time after which a request is silent. lateAfter is as in [hedge.patience], and leaves a hedged request its time.

@@ -8,6 +8,7 @@ import (
 	"github.com/proxyfleet/fleet/internal/network/dial"
 	"github.com/proxyfleet/fleet/internal/request/blame"
 	"github.com/proxyfleet/fleet/internal/request/classify"
+	"github.com/proxyfleet/fleet/internal/request/leasing"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -20,10 +21,10 @@ func TestNext(t *testing.T) {
 	var (
 		finish    = step{}
 		again     = step{again: true}
-		elsewhere = step{again: true, exclude: excludeProxy}
-		briefly   = step{again: true, exclude: excludeBriefly}
-		otherExit = step{again: true, exclude: excludeExit}
-		fallBack  = step{again: true, exclude: excludeProxy, fallback: askingOnly}
+		elsewhere = step{again: true, exclude: leasing.ExcludeProxy}
+		briefly   = step{again: true, exclude: leasing.ExcludeBriefly}
+		otherExit = step{again: true, exclude: leasing.ExcludeExit}
+		fallBack  = step{again: true, exclude: leasing.ExcludeProxy, fallback: leasing.AskingOnly}
 	)
 	// A request has four attempts and a minute to wait, and has made one, unless a row says otherwise.
 	for name, test := range map[string]struct {
@@ -42,14 +43,14 @@ func TestNext(t *testing.T) {
 		"held, whatever the budget":   {facts{Result: result{Kind: limited}, budget: blame.Spent, attempts: 3, held: true}, again},
 		"held and late":               {facts{Result: result{Kind: unanswered}, held: true, late: true}, elsewhere},
 		"429":                         {facts{Result: result{Kind: limited}, served: true}, briefly},
-		"429, third time":             {facts{Result: result{Kind: limited}, served: true, attempts: 3}, step{again: true, exclude: excludeBriefly, pause: 2 * time.Second}},
-		"429, little wait":            {facts{Result: result{Kind: limited}, served: true, attempts: 3, wait: 1}, step{again: true, exclude: excludeBriefly, pause: 1}},
-		"429, short budget":           {facts{Result: result{Kind: limited}, served: true, attempts: 3, budget: blame.Short}, step{again: true, exclude: excludeBriefly, brief: true}},
+		"429, third time":             {facts{Result: result{Kind: limited}, served: true, attempts: 3}, step{again: true, exclude: leasing.ExcludeBriefly, pause: 2 * time.Second}},
+		"429, little wait":            {facts{Result: result{Kind: limited}, served: true, attempts: 3, wait: 1}, step{again: true, exclude: leasing.ExcludeBriefly, pause: 1}},
+		"429, short budget":           {facts{Result: result{Kind: limited}, served: true, attempts: 3, budget: blame.Short}, step{again: true, exclude: leasing.ExcludeBriefly, brief: true}},
 		"429, short budget, at first": {facts{Result: result{Kind: limited}, served: true, budget: blame.Short}, briefly},
-		"429 before the first page":   {facts{Result: result{Kind: limited}, attempts: 3}, step{again: true, exclude: excludeBriefly, pause: 2 * time.Second}},
+		"429 before the first page":   {facts{Result: result{Kind: limited}, attempts: 3}, step{again: true, exclude: leasing.ExcludeBriefly, pause: 2 * time.Second}},
 		"429 with a classifier":       {facts{Result: result{Kind: limited}, attempts: 3, classified: true}, briefly},
 		"Retry-After before the same": {facts{Result: result{Kind: limited, RetryAfter: time.Second}}, finish},
-		"503, second time":            {facts{Result: result{Kind: siteError, Status: 503}, served: true, attempts: 2}, step{again: true, exclude: excludeProxy, pause: time.Second}},
+		"503, second time":            {facts{Result: result{Kind: siteError, Status: 503}, served: true, attempts: 2}, step{again: true, exclude: leasing.ExcludeProxy, pause: time.Second}},
 
 		"session, 403":                   {facts{Result: result{Kind: forbidden}, session: true}, finish},
 		"session, classifier":            {facts{Result: result{Kind: siteError}, session: true, classified: true}, again},
@@ -77,8 +78,8 @@ func TestNext(t *testing.T) {
 		"fallback, attempts left":  {facts{Result: result{Kind: forbidden}, mayFallBack: true}, elsewhere},
 		"fallback, none left":      {facts{Result: result{Kind: forbidden}, mayFallBack: true, attempts: 4}, fallBack},
 		"fallback, late":           {facts{Result: result{Kind: unanswered}, mayFallBack: true, attempts: 4, late: true}, finish},
-		"fallback has served":      {facts{Result: result{Kind: forbidden}, mayFallBack: true, needsFallback: true}, step{again: true, exclude: excludeProxy, fallback: askingFirst}},
-		"fallback is refused":      {facts{Result: result{Kind: forbidden}, mayFallBack: true, attempts: 5, fallback: true}, step{again: true, fallback: askingOnly}},
+		"fallback has served":      {facts{Result: result{Kind: forbidden}, mayFallBack: true, needsFallback: true}, step{again: true, exclude: leasing.ExcludeProxy, fallback: leasing.AskingFirst}},
+		"fallback is refused":      {facts{Result: result{Kind: forbidden}, mayFallBack: true, attempts: 5, fallback: true}, step{again: true, fallback: leasing.AskingOnly}},
 		"fallback, session":        {facts{Result: result{Kind: forbidden}, mayFallBack: true, session: true}, finish},
 		"fallback, moving session": {facts{Result: result{Kind: forbidden}, mayFallBack: true, session: true, attempts: 2}, elsewhere},
 		"fallback, session again":  {facts{Result: result{Kind: forbidden}, mayFallBack: true, session: true, needsFallback: true}, fallBack},

@@ -40,7 +40,7 @@ func (o *observer) observe(p *reply, how ending, got progress) {
 	switch {
 	case !o.meter.Observes():
 	case p.origin.isCanary && p.origin.credentials: // the canary had none, so its success would hide a locked account
-	case how == cutOff, p.attempt.result.BrokeOff:
+	case how == cutOff, p.attempt.Result.BrokeOff:
 		o.observeUnanswered(p.attempt, traffic.Failed)
 	case p.resp != nil:
 		o.observeResponse(p, suspect)
@@ -57,7 +57,7 @@ func (o *observer) observeNoResponse(p *reply, got progress) {
 		o.observeUnanswered(a, traffic.Failed)
 	case a.late && !p.last:
 		o.observeUnanswered(a, traffic.Canceled)
-		if a.result.Kind == classify.Unanswered { // another attempt has shown that the page is not slow
+		if a.Result.Kind == classify.Unanswered { // another attempt has shown that the page is not slow
 			o.observeUnanswered(a, traffic.Failed)
 		}
 	}
@@ -72,7 +72,7 @@ func (o *observer) observeFailure(a *attempt, e *Error, took time.Duration) {
 }
 
 func (o *observer) observeUnanswered(a *attempt, result traffic.Result) {
-	o.meter.Observe(traffic.Observation{Target: a.flow.Key.Target, Proxy: a.proxy, Result: result})
+	o.meter.Observe(traffic.Observation{Target: a.flow.Key.Target, Proxy: a.Proxy, Result: result})
 }
 
 func (o *observer) observeResponse(p *reply, suspect traffic.Suspect) {
@@ -82,15 +82,15 @@ func (o *observer) observeResponse(p *reply, suspect traffic.Suspect) {
 		result = traffic.Forbidden
 	}
 	o.meter.Observe(traffic.Observation{
-		Target: p.origin.Target, Proxy: p.attempt.proxy, Result: result, Status: p.resp.StatusCode, Suspect: suspect,
+		Target: p.origin.Target, Proxy: p.attempt.Proxy, Result: result, Status: p.resp.StatusCode, Suspect: suspect,
 		Inspected: p.rules.Inspected, Host: o.served.note(p, result),
-		Credentials: p.origin.credentials, Session: p.origin.Session != "", Moved: moved || p.attempt.movedLink,
+		Credentials: p.origin.credentials, Session: p.origin.Session != "", Moved: moved || p.attempt.Verdict().MovedLink,
 	})
 }
 
 // observedResult returns what a response says by itself.
 func observedResult(p *reply) traffic.Result {
-	switch result := &p.attempt.result; {
+	switch result := &p.attempt.Result; {
 	case result.Match != "":
 		return traffic.Forbidden
 	case result.Kind == classify.None:
@@ -103,13 +103,13 @@ func observedResult(p *reply) traffic.Result {
 // moved reports whether the site has last seen a credential of the request at another address, and whether it has then redirected to
 // a login.
 func (o *observer) moved(p *reply) (moved, loggedOut bool) {
-	status, here := p.resp.StatusCode, p.attempt.proxy
-	if p.attempt.rotating && p.origin.Session == "" {
+	status, here := p.resp.StatusCode, p.attempt.Proxy
+	if p.attempt.Rotating && p.origin.Session == "" {
 		here = meter.AnyExit
 	}
 	denied := status == http.StatusUnauthorized || status == http.StatusForbidden
 	accepted := p.last && observedResult(p) == traffic.OK
-	if p.attempt.result.Match != "" || (!denied && !accepted) {
+	if p.attempt.Result.Match != "" || (!denied && !accepted) {
 		return false, false
 	}
 	answer := meter.Answer{Target: p.origin.Target, Proxy: here, Request: p.request, Response: p.resp.Header, Denied: denied, Last: p.last}
@@ -141,8 +141,8 @@ func (o *observer) suspect(p *reply) traffic.Suspect {
 	if !ok {
 		return traffic.Suspect{}
 	}
-	suspect := o.pages.Add(blockpage.Request{Target: p.origin.Target, Proxy: a.proxy, URL: p.request.URL, Session: p.origin.Session != ""}, look)
-	a.suspected = suspect != traffic.Suspect{}
+	suspect := o.pages.Add(blockpage.Request{Target: p.origin.Target, Proxy: a.Proxy, URL: p.request.URL, Session: p.origin.Session != ""}, look)
+	a.Suspected = suspect != traffic.Suspect{}
 	p.looked = true
 	return suspect
 }

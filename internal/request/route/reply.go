@@ -47,7 +47,7 @@ func replyOf(resp *http.Response) *reply {
 // Result returns the proxy and the verdict of a response. They are zero for a response that did not come from a route.
 func Result(resp *http.Response) (proxy string, v Verdict) {
 	if p := replyOf(resp); p != nil {
-		return p.attempt.proxy, p.attempt.result.Verdict
+		return p.attempt.Proxy, p.attempt.Result.Verdict
 	}
 	return "", Verdict{}
 }
@@ -55,7 +55,7 @@ func Result(resp *http.Response) (proxy string, v Verdict) {
 // Mark returns how a response was recognized as a block page: "challenge", "sign", or "" if it was not.
 func Mark(resp *http.Response) string {
 	if p := replyOf(resp); p != nil {
-		return p.attempt.result.Match
+		return p.attempt.Result.Match
 	}
 	return ""
 }
@@ -70,7 +70,7 @@ func ReportBlocked(resp *http.Response) bool {
 }
 
 func (p *reply) redactor() upstream.Redactor {
-	return upstream.NewRedactor(p.request, &p.attempt.lease.Proxy, p.origin.Session)
+	return upstream.NewRedactor(p.request, &p.attempt.Lease.Proxy, p.origin.Session)
 }
 
 // accept takes a response, unless it is the proxy's own. It then returns the error that this stands for.
@@ -86,7 +86,7 @@ func (p *reply) accept(resp *http.Response) *Error {
 
 // describe adds to an error what package classify does not know. It also tells a gateway if the site needs a tunnel.
 func (p *reply) describe(e *Error) {
-	e.Proxy, e.Target = p.attempt.proxy, p.origin.Target
+	e.Proxy, e.Target = p.attempt.Proxy, p.origin.Target
 	e.Attempts = p.number
 	if e.NeedsTunnel() && p.origin.Inspection != nil {
 		p.origin.Inspection.Unfit(e.Doing, errors.Is(e, upstream.ErrCertificateWanted))
@@ -95,7 +95,7 @@ func (p *reply) describe(e *Error) {
 
 // location returns where a redirect leads that the site has not marked as a refusal, or nil.
 func (p *reply) location() *url.URL {
-	if p.failure != nil || p.attempt.result.Kind != classify.Redirected {
+	if p.failure != nil || p.attempt.Result.Kind != classify.Redirected {
 		return nil
 	}
 	to, _ := p.resp.Location() // a malformed one leads nowhere
@@ -135,7 +135,7 @@ func (e ending) isBroken() bool { return e == broken || e == cutOff }
 
 // resultAfter returns how a request counts that ends with this reply. A gateway's client that leaves early has not had its page.
 func (p *reply) resultAfter(how ending, gateway bool) traffic.Result {
-	result := &p.attempt.result
+	result := &p.attempt.Result
 	switch upgraded := result.Status == http.StatusSwitchingProtocols; {
 	case !how.isBroken() && result.Match != "":
 		return traffic.Forbidden

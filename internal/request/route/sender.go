@@ -17,7 +17,6 @@ type sender struct {
 	pool       *upstream.Pool
 	meter      *meter.Meter
 	limits     limitingStore // or nil
-	faults     *faults
 	classifier classifier
 	observer   observer
 	sendTimes  sendTimes
@@ -26,12 +25,12 @@ type sender struct {
 // via describes an attempt to package upstream.
 func (s *sender) via(request *Request, a *attempt) upstream.Via {
 	via := upstream.Via{
-		Proxy: a.proxy, Lease: &a.lease.Lease, Client: request.Client, Session: request.Session, Address: request.Address,
-		TunnelTimeout: a.exitPatience, MayResend: a.mayResend, Certified: request.Certified,
+		Proxy: a.Proxy, Lease: &a.Lease.Lease, Client: request.Client, Session: request.Session, Address: request.Address,
+		TunnelTimeout: a.exitPatience, MayResend: a.MayResend, Certified: request.Certified,
 		NewConnection: a.afterSilence, CheckFirst: a.repeatsLogin(),
 	}
 	if s.limits != nil {
-		via.Allowance = s.limits.Allowance(a.proxy, a.flow.Key.Country)
+		via.Allowance = s.limits.Allowance(a.Proxy, a.flow.Key.Country)
 	}
 	return via
 }
@@ -39,13 +38,13 @@ func (s *sender) via(request *Request, a *attempt) upstream.Via {
 // open returns a transfer that has its connection, or the place for one. The caller sends it and ends it.
 func (s *sender) open(ctx context.Context, request *Request, a *attempt) *transfer {
 	x := &transfer{reply: s.classifier.newReply(ctx, ctx, request, a), sender: s}
-	x.gate = sendGate{attempt: a, exits: s.classifier.exits, times: &s.sendTimes, key: proxyTarget{a.proxy, request.Target}, timeout: s.cfg.Timeout}
+	x.gate = sendGate{attempt: a, exits: s.classifier.exits, times: &s.sendTimes, key: proxyTarget{a.Proxy, request.Target}, timeout: s.cfg.Timeout}
 	via := s.via(request, a)
 	via.Hooks = &x.gate
 	if request.sharesLease {
 		via.SlotWait = maxSlotWait
-	} else if a.lease.Target == request.Target { // a shared lease knows only the pace at its grant
-		x.gate.interval = a.lease.Pacing.Interval
+	} else if a.Lease.Target == request.Target { // a shared lease knows only the pace at its grant
+		x.gate.interval = a.Lease.Pacing.Interval
 	}
 	x.exchange = s.pool.Open(via, x.request)
 	a.flow.Usage, a.flow.Conn = x.exchange.Usage(), x.exchange

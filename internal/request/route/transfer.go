@@ -45,7 +45,7 @@ func (x *transfer) isRunning() bool {
 
 // receive returns the result of a transfer that is done. attempts is how many the route has made.
 func (x *transfer) receive(attempts int) classify.Result {
-	x.attempt.pending = false
+	x.attempt.Pending = false
 	x.number = attempts
 	resp, took, err := x.exchange.Response()
 	if err != nil {
@@ -93,7 +93,7 @@ func (x *transfer) failWithoutResponse(e *Error) classify.Result {
 // noteIgnored tells the inspection of a failure by which the site may show that it dislikes the gateway.
 func (x *transfer) noteIgnored(e *Error, result classify.Result) {
 	a := x.attempt
-	ignored := Ignored{Proxy: a.proxy, Repeats: x.number > 1 && result.Sent, MayFallBack: a.lease.HasFallback && !a.lease.Fallback}
+	ignored := Ignored{Proxy: a.Proxy, Repeats: x.number > 1 && result.Sent, MayFallBack: a.Lease.HasFallback && !a.Lease.Fallback}
 	if e.By == Client || TimedOut(e) {
 		ignored.Silence = x.exchange.Age()
 	}
@@ -223,12 +223,12 @@ func (x *transfer) end(how ending) {
 // another exit for a new one.
 func (x *transfer) leavesConnection(how ending) bool {
 	a := x.attempt
-	if a.pending || x.failure != nil || x.resp == nil || x.resp.Close || x.resp.StatusCode == http.StatusSwitchingProtocols {
+	if a.Pending || x.failure != nil || x.resp == nil || x.resp.Close || x.resp.StatusCode == http.StatusSwitchingProtocols {
 		return false
 	}
-	if a.result.Kind.Succeeded() {
+	if a.Result.Kind.Succeeded() {
 		return how == complete
 	}
-	atFault := a.result.Kind == classify.Unanswered || (a.fault != "" && a.fault != lease.RateLimited)
-	return (how == complete || x.resp.Body == nil) && !atFault && x.sender.cfg.Reuse.AfterRefusal(a.lease.Proxy)
+	atFault := a.Result.Kind == classify.Unanswered || (a.Verdict().Fault != "" && a.Verdict().Fault != lease.RateLimited)
+	return (how == complete || x.resp.Body == nil) && !atFault && x.sender.cfg.Reuse.AfterRefusal(a.Lease.Proxy)
 }

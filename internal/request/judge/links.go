@@ -1,4 +1,4 @@
-package route
+package judge
 
 import (
 	"net/url"
@@ -17,10 +17,10 @@ const (
 	unboundAfter = 4
 )
 
-// signedLinks finds the targets that may bind signed links to the address that has got them, as those of a playlist. The fleet causes
+// Links finds the targets that may bind signed links to the address that has got them, such as the links of a playlist. The fleet causes
 // the denial of such a link by sending it through another proxy, so that denial is no ban. The zero value is ready, and safe for
 // concurrent use.
-type signedLinks struct {
+type Links struct {
 	byTarget recent.Map[string, linkUse]
 }
 
@@ -33,8 +33,8 @@ type linkUse struct {
 }
 
 // note takes the result of an attempt for a signed link. misrouted reports whether it is a denial that the address may not have
-// earned. moved is as in [traffic.Observation].
-func (s *signedLinks) note(target, signature, proxy string, kind classify.Kind) (misrouted, moved bool) {
+// earned. moved reports whether the site has last seen the link at another address.
+func (s *Links) note(target, signature, proxy string, kind classify.Kind) (misrouted, moved bool) {
 	s.byTarget.Update(target, linkMemory, func(u linkUse) linkUse {
 		switch kind {
 		case classify.Forbidden:
@@ -55,8 +55,8 @@ func (s *signedLinks) note(target, signature, proxy string, kind classify.Kind) 
 	return misrouted, moved
 }
 
-// signatureOf returns a digest of the parameters that sign a URL, judging by the names that CDNs and nginx use. It is "" if there are none.
-func signatureOf(u *url.URL) string {
+// SignatureOf returns a digest of the parameters that sign a URL, judging by the names that CDNs and nginx use. It is "" if there are none.
+func SignatureOf(u *url.URL) string {
 	var signature strings.Builder
 	for parameter := range strings.SplitSeq(u.RawQuery, "&") {
 		name, _, _ := strings.Cut(parameter, "=")

@@ -1,0 +1,79 @@
+package judge
+
+import (
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/request/blame"
+	"github.com/proxyfleet/fleet/internal/request/classify"
+	"github.com/proxyfleet/fleet/internal/request/keeper"
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/traffic"
+)
+
+// Grant is what is known about an attempt when it begins. It never changes.
+type Grant struct {
+	Lease    *keeper.Lease
+	Proxy    string // the full name
+	Rotating bool
+	Key      traffic.Key
+	Began    time.Time
+	// Repeat is what the rule of the target allows to be sent twice. MayResend reports whether that includes this request.
+	Repeat    lease.Repeat
+	MayResend bool
+	// Follows reports whether it has the proxy that has got a redirect.
+	Follows bool
+}
+
+// Attempt is one try through one proxy. Its sender sets the exported fields, and only this package writes its [Verdict].
+type Attempt struct {
+	Grant
+	Result classify.Result
+	// Pending reports whether it is late, and goes on beside further attempts. Its result is then not judged yet.
+	Pending bool
+	// Suspected reports whether its page may be a block page.
+	Suspected bool
+
+	verdict Verdict
+	past    blame.Past
+	weighed classify.Kind // the last kind that the history has seen
+}
+
+// Verdict is what comparisons with other attempts have shown about an attempt.
+type Verdict struct {
+	// Fault is the outcome that was reported against its proxy, if any.
+	Fault lease.Outcome
+	// Budget says how well retries have cured its kind of failure.
+	Budget blame.Budget
+	// Compared reports whether other requests decide on its refusal.
+	Compared bool
+	// Held reports whether it belongs to a series of refusals, so that the next attempt will wait for its turn.
+	Held bool
+	// Excused reports whether a spent quota explains its refusal, so that it uses up no retry.
+	Excused bool
+	// Final reports whether the client should get its answer, without another attempt.
+	Final bool
+	// MovedLink reports whether its signed link may have been issued to another address.
+	MovedLink bool
+}
+
+// Verdict returns the verdict so far.
+func (a *Attempt) Verdict() Verdict { return a.verdict }
+
+// Postpone keeps a page of some kind from the history, because the crawler may still report it as a block page.
+func (a *Attempt) Postpone(kind classify.Kind) { a.weighed = kind }
+
+// Revised returns an attempt that has ended, with what it has turned out to be.
+func (a *Attempt) Revised(r classify.Result) *Attempt {
+	again := &Attempt{Grant: a.Grant, Result: r, past: a.past, verdict: Verdict{Compared: a.verdict.Compared}}
+	again.Follows = false // a block page may show that the link was misrouted
+	return again
+}
+
+// ForBlame returns attempts as package blame compares them.
+func ForBlame(attempts []*Attempt) []blame.Attempt {
+	all := make([]blame.Attempt, len(attempts))
+	for i, a := range attempts {
+		all[i] = blame.Attempt{Proxy: a.Proxy, Rotating: a.Rotating, Kind: a.Result.ForProxy(), Compared: a.verdict.Compared, Past: a.past}
+	}
+	return all
+}

@@ -1,0 +1,167 @@
+// Package judge finds out which failed attempts are the fault of their proxy, and sends all reports of a request. It compares each result
+// once with the other attempts of the request, and through the history with the attempts of other requests. For example, a 403 becomes a
+// ban only when another proxy gets the page.
+//
+// The rules are in package blame. A report says only what has happened, and the store decides what follows, such as a cooldown or a pace.
+// The package sends no request, and knows no session: it gets the canary request as a function, and returns each [Fault] to its caller.
+package judge
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/request/blame"
+	"github.com/proxyfleet/fleet/internal/request/classify"
+	"github.com/proxyfleet/fleet/internal/request/history"
+	"github.com/proxyfleet/fleet/internal/request/keeper"
+	"github.com/proxyfleet/fleet/internal/request/meter"
+	"github.com/proxyfleet/fleet/lease"
+)
+
+// briefCall bounds a call of the history that a page may be waiting behind.
+const briefCall = time.Second / 4
+
+// Judge judges the attempts of one request. Its fields do not change after the first call. Calls for different attempts may run concurrently.
+type Judge struct {
+	Visit history.Visit
+	Links *Links
+	Meter *meter.Meter
+
+	Target string
+	// Signature is that of the URL if the site may have bound it to an address, and otherwise empty. See [SignatureOf].
+	Signature string
+	// Retries is how many attempts may follow the first.
+	Retries int
+	// Tunnel, Session and HasBody describe the request. Classified reports whether its caller has its own classifier.
+	Tunnel, Session, HasBody, Classified bool
+}
+
+// A Canary sends a canary request through the lease of a refused attempt. It returns the site's answer, or None if it could not send it.
+type Canary func(context.Context, *Attempt, blame.Canary) classify.Kind
+
+// Fault is a lease that the request's session must leave. The caller also closes the connections of the lease as the report demands.
+type Fault struct {
+	Lease *keeper.Lease
+	// Report is what the store was told. It is zero for a refusal that other requests may yet confirm.
+	Report lease.Report
+}
+
+// hearing is one call that weighs attempts.
+type hearing struct {
+	*Judge
+	attempts []*Attempt
+	canary   Canary
+	faults   []Fault
+}
+
+// Compare sends the reports that follow from the attempts so far. The last attempt is the one whose result the client would get.
+func (j *Judge) Compare(ctx context.Context, attempts []*Attempt, canary Canary) []Fault {
+	h := hearing{Judge: j, attempts: attempts, canary: canary}
+	for _, a := range attempts {
+		if !a.Pending && a.weighed != a.Result.Kind {
+			a.weighed = a.Result.Kind
+			h.weigh(ctx, a)
+		}
+	}
+	if last := attempts[len(attempts)-1]; last.Lease.Fallback && last.Result.Kind.Succeeded() {
+		for _, a := range attempts { // a request reaches a fallback proxy only after more refusals than chance explains
+			a.verdict.Compared = a.verdict.Compared && a.Lease.Fallback
+		}
+	}
+	for i, outcome := range blame.Judge(ForBlame(attempts)) {
+		if a := attempts[i]; outcome != "" && a.verdict.Fault == "" && !a.Pending {
+			a.verdict.Fault = outcome
+			h.faults = append(h.faults, j.Report(a, outcome))
+		}
+	}
+	return h.faults
+}
+
+// CompareSilence has the history weigh the last attempt, whose client has given up after a long wait. A site may limit by silence.
+func (j *Judge) CompareSilence(ctx context.Context, attempts []*Attempt, canary Canary) []Fault {
+	h := hearing{Judge: j, attempts: attempts, canary: canary}
+	h.compare(ctx, attempts[len(attempts)-1], classify.Silence())
+	return h.faults
+}
+
+func (h *hearing) weigh(ctx context.Context, a *Attempt) {
+	CountRefusal(h.Meter, a)
+	if h.isMisrouted(a) {
+		a.verdict.Compared = true // so that nothing is reported
+		return
+	}
+	if last := h.attempts[len(h.attempts)-1]; a != last && last.Result.Kind.Succeeded() {
+		brief, cancel := context.WithTimeout(ctx, briefCall)
+		defer cancel()
+		ctx = brief
+	}
+	h.compare(ctx, a, a.Result)
+}
+
+// isMisrouted notes the answer to a signed link. It reports whether the answer is the denial of a link that may be bound to another address.
+func (h *hearing) isMisrouted(a *Attempt) (misrouted bool) {
+	if h.Signature == "" || a.Follows {
+		return false
+	}
+	misrouted, a.verdict.MovedLink = h.Links.note(h.Target, h.Signature, a.Proxy, a.Result.Kind)
+	return misrouted && !a.Rotating
+}
+
+// compare has the history weigh a result of an attempt, and sends the canary request that the history may ask for.
+func (h *hearing) compare(ctx context.Context, a *Attempt, result classify.Result) {
+	answer, v := h.answer(a, result), &a.verdict
+	weighed := h.Visit.Weigh(ctx, answer)
+	a.past, v.Compared = weighed.Past, weighed.Compared
+	a.past.ServedTarget = a.past.ServedTarget || result.BrokeOff // the proxy has reached the site, so one failure shows little
+	v.Final = v.Final || weighed.Final
+	if weighed.Check != "" {
+		answer.Canary = new(h.canary(ctx, a, weighed.Check))
+		weighed = h.Visit.Weigh(ctx, answer)
+	}
+	v.Held = weighed.Held
+	for _, reported := range weighed.Reported {
+		h.noteReported(reported)
+	}
+	if v.Compared && v.Fault == "" { // a session's next lease must heed the backoff that other requests may cause
+		h.faults = append(h.faults, Fault{Lease: a.Lease})
+	}
+}
+
+// noteReported applies a refusal of this request that the history has reported itself.
+func (h *hearing) noteReported(r history.Reported) {
+	for _, a := range slices.Backward(h.attempts) {
+		if a.Lease.ID == r.Lease && !a.Result.Kind.Succeeded() {
+			fault := faultOf(a, r.Report)
+			a.verdict.Fault, a.verdict.Excused = fault.Report.Outcome, r.Report.Quota.Reset > 0
+			h.faults = append(h.faults, fault)
+			return
+		}
+	}
+}
+
+func (j *Judge) answer(a *Attempt, result classify.Result) history.Answer {
+	result.Kind = result.ForProxy()
+	return history.Answer{Answer: blame.Answer{
+		Result: result, Proxy: a.Proxy, Rotating: a.Rotating, Lease: a.Lease.ID, Pacing: a.Lease.Pacing,
+		Body: j.HasBody, Final: j.Retries == 0 || !a.MayResend, NoCanary: a.Repeat == lease.RepeatNone,
+		Fallback: a.Lease.Fallback, HasFallback: a.Lease.HasFallback,
+	}}
+}
+
+// Accept has the history weigh a page that [Attempt.Postpone] has kept from it.
+func (j *Judge) Accept(ctx context.Context, a *Attempt) { j.Visit.Weigh(ctx, j.answer(a, a.Result)) }
+
+// RetryAdvice returns what the history knows about retries after the failure of an attempt. kind is the failure whose budget pays for them.
+func (j *Judge) RetryAdvice(ctx context.Context, a *Attempt, kind classify.Kind) (advice history.RetryAdvice) {
+	if a.Pending {
+		brief, cancel := context.WithTimeout(ctx, briefCall)
+		defer cancel()
+		ctx = brief
+	}
+	if j.Visit.Compares() {
+		advice = j.Visit.RetryAdvice(ctx, kind)
+	}
+	a.verdict.Budget = advice.Budget
+	return advice
+}
