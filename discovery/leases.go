@@ -208,7 +208,7 @@ func (a *api) report(w http.ResponseWriter, r *http.Request) error {
 	q := body.Quota
 	report := lease.Report{
 		Outcome: lease.Outcome(body.Result), Target: body.Target, RetryAfter: wire.Duration(body.RetryAfterSeconds), Detected: body.Detected,
-		Took: time.Duration(body.TookMillis) * time.Millisecond, Confirmed: body.Confirmed,
+		Took: time.Duration(body.TookMillis) * time.Millisecond, Confirmed: body.Confirmed, Cause: lease.Cause(body.Cause),
 		Quota: lease.Quota{Limit: q.Limit, Remaining: q.Remaining, Reset: wire.Fractional(q.ResetSeconds), Shared: q.Shared},
 	}
 	err := a.Leases.Report(r.Context(), r.PathValue("id"), report)

@@ -5,17 +5,16 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/request/history/shared"
 	"github.com/proxyfleet/fleet/lease"
 )
 
 // isAskedToWait reports a Retry-After of ten minutes.
 func (p pacer) isAskedToWait(l lease.Lease, inferred bool) {
-	ctx := p.Context()
+	report := lease.Report{Outcome: lease.RateLimited, RetryAfter: 10 * time.Minute, Detected: true, Confirmed: true}
 	if inferred {
-		ctx = shared.Inferred(ctx)
+		report.Cause = lease.CauseUntestedWait
 	}
-	p.failsWith(nil, p.m.Report(ctx, l.ID, lease.Report{Outcome: lease.RateLimited, RetryAfter: 10 * time.Minute, Detected: true, Confirmed: true}))
+	p.failsWith(nil, p.m.Report(p.Context(), l.ID, report))
 	p.releases(l)
 }
 

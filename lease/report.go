@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/request/history/shared"
 	"github.com/proxyfleet/fleet/lease/internal/pace"
 )
 
@@ -41,7 +40,7 @@ func (k reportKind) refusal() pace.RefusalKind {
 // report is a [Report] as the store has decoded it. The kind says what has happened, and never changes; Outcome says how the store
 // counts that. Code below [Memory.Report] reads the key, and never Target or Part.
 //
-// For example, a detected 503 arrives as [Unreachable] with a Took. Its kind is overloaded, and its Outcome becomes [RateLimited]
+// For example, a detected 503 arrives as [Unreachable] with [CauseOverloaded]. Its kind is overloaded, and its Outcome becomes [RateLimited]
 // if the target's pace is learned.
 type report struct {
 	Report
@@ -49,12 +48,12 @@ type report struct {
 	key  targetKey
 	sent time.Time // when its request was allowed
 
-	inferred bool // its RetryAfter may not hold for other URLs; see shared.Inferred
+	inferred bool // its RetryAfter may not hold for other URLs
 }
 
 // decodeReport is the only code that knows how the fields of a valid [Report] spell each kind.
 func decodeReport(public Report, key targetKey, sent time.Time) report {
-	r := report{Report: public, key: key, sent: sent}
+	r := report{Report: public, key: key, sent: sent, inferred: public.Cause == CauseUntestedWait && public.RetryAfter > 0}
 	switch {
 	case r.Outcome == OK:
 		r.kind = page
@@ -65,7 +64,7 @@ func decodeReport(public Report, key targetKey, sent time.Time) report {
 	case r.Outcome == Failed, key == "": // Without a target, only the proxy can be unreachable.
 		r.kind = proxyFailure
 		r.Outcome = Failed
-	case r.Took > 0:
+	case r.Cause == CauseOverloaded, r.Cause != CauseSilent && r.Took > 0: // Clients up to 0.7.0 name no cause.
 		r.kind = overloaded
 	default:
 		r.kind = noResponse
@@ -88,11 +87,10 @@ func (m *Memory) Report(ctx context.Context, id string, r Report) error {
 	if err := m.sync(ctx, maxBacklog); err != nil {
 		return err
 	}
-	inferred := r.RetryAfter > 0 && shared.IsInferred(ctx)
 	var failed, served string
 	var err error
 	transient := m.withLease(id, func(now time.Time) {
-		failed, err = m.applyReport(id, r, inferred, now)
+		failed, err = m.applyReport(id, r, now)
 		served = m.servedProxy(id, r, now)
 	})
 	if served != "" {
@@ -108,7 +106,7 @@ func (m *Memory) Report(ctx context.Context, id string, r Report) error {
 }
 
 // applyReport applies a report, and returns the key to call Config.Failed with, if any.
-func (m *Memory) applyReport(id string, public Report, inferred bool, now time.Time) (failed string, err error) {
+func (m *Memory) applyReport(id string, public Report, now time.Time) (failed string, err error) {
 	t := m.leases.find(id)
 	switch {
 	case m.logFailed:
@@ -119,7 +117,6 @@ func (m *Memory) applyReport(id string, public Report, inferred bool, now time.T
 	t.reported = true
 	key := cmp.Or(m.rules.keyOf(public.Target, public.Part), t.target)
 	r := decodeReport(public, key, t.sent(public.Took, m.config.CooldownWindow, now))
-	r.inferred = inferred
 	m.demand.reported(r)
 	p := m.members.ofLease(t)
 	m.noteResult(p, r, now)

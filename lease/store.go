@@ -218,7 +218,7 @@ type Report struct {
 	// Took is the time from sending a request to the header of its response, for [OK]. With Request.Spread, [Memory] offers a proxy
 	// last if it is much slower than the others for the target. A store may ignore it. Defaults to unknown.
 	//
-	// With [Unreachable] and Detected it means that the target has answered, as with status 503. Such backoffs never lead to a fallback proxy.
+	// With [Unreachable] and without a Cause, any time above 0 stands for [CauseOverloaded].
 	Took time.Duration
 	// Confirmed marks a Detected refusal that the client has shown not to be chance. Such a client also holds back its own requests
 	// during an outage. [Memory] weighs other refusals itself before they change the pace. A store may ignore it. Defaults to false.
@@ -229,7 +229,23 @@ type Report struct {
 	Quota Quota
 	// Part is as in [Request], and counts only together with Target. Without that, the report is about the part of the lease.
 	Part string
+	// Cause says how the target has refused. A store that passes reports on must keep it, and any other may ignore it. Defaults to unknown.
+	Cause Cause
 }
+
+// Cause is what a client has found out about a refusal, beyond its [Outcome]. [Memory] ignores a value that it does not know, or that
+// does not fit the outcome.
+type Cause string
+
+const (
+	// CauseOverloaded means, with [Unreachable], that the target has answered, as with status 503. Its backoff never leads to a fallback proxy.
+	CauseOverloaded Cause = "overloaded"
+	// CauseSilent means, with [Unreachable], that the target has reset the connection or has not answered.
+	CauseSilent Cause = "silent"
+	// CauseUntestedWait means that Report.RetryAfter was named for one URL, and may not hold for others. [Memory] then ends one such backoff
+	// of the target early, at growing intervals, and a success ends all of them.
+	CauseUntestedWait Cause = "untested_wait"
+)
 
 // Quota is a limit that a target states: so many requests until a reset. The zero value is none.
 type Quota struct {

@@ -21,6 +21,7 @@ type dialect struct {
 	details                    field // of counts and observations: see withoutDetails
 	country                    field
 	observations               field // and pageless
+	cause                      field
 	quota                      field // and confirmed
 	took, detected, retryAfter field
 }
@@ -72,6 +73,9 @@ func (d *dialect) deliver(n notice, send func(call) error) error {
 
 // translate returns a report without the fields that the server has refused.
 func (d *dialect) translate(r wire.ReportRequest) wire.ReportRequest {
+	if !d.cause.known() {
+		r.Cause = ""
+	}
 	if !d.quota.known() {
 		r.Confirmed, r.Quota = false, wire.Quota{}
 	}
@@ -90,6 +94,8 @@ func (d *dialect) translate(r wire.ReportRequest) wire.ReportRequest {
 // dropNewest marks the newest field of a refused report as unknown, and reports whether there is one.
 func (d *dialect) dropNewest(r wire.ReportRequest) bool {
 	switch {
+	case r.Cause != "":
+		d.cause.refuse()
 	case r.Confirmed, r.Quota != wire.Quota{}:
 		d.quota.refuse()
 	case r.TookMillis > 0:

@@ -40,6 +40,8 @@ func TestReportsSurvive(t *testing.T) {
 		check(r, r)
 		r.Confirmed = true
 		check(r, r)
+		r.Cause = lease.CauseUntestedWait
+		check(r, r)
 	}
 	check(lease.Report{Outcome: lease.Banned, Confirmed: true}, lease.Report{Outcome: lease.Banned})
 	for _, q := range []lease.Quota{{Limit: 1}, {Limit: 100, Remaining: 7, Reset: 59873 * time.Millisecond, Shared: true}} {
@@ -72,15 +74,15 @@ func TestReportsToReleasedServers(t *testing.T) {
 		ok, ban  string
 		refusals int
 	}{
-		{"0.4.0", nil, "map[result:ok tookMillis:1000]", "map[detected:true result:banned retryAfterSeconds:1]", 1},
-		{"0.3.0", []string{"tookMillis"}, "map[result:ok]", "map[detected:true result:banned retryAfterSeconds:1]", 2},
-		{"0.2.0", []string{"tookMillis", "detected"}, "map[result:ok]", "map[result:banned retryAfterSeconds:1]", 3},
-		{"0.1.0", []string{"tookMillis", "detected", "retryAfterSeconds"}, "map[result:ok]", "map[result:banned]", 4},
+		{"0.4.0", nil, "map[result:ok tookMillis:1000]", "map[detected:true result:banned retryAfterSeconds:1]", 2},
+		{"0.3.0", []string{"tookMillis"}, "map[result:ok]", "map[detected:true result:banned retryAfterSeconds:1]", 3},
+		{"0.2.0", []string{"tookMillis", "detected"}, "map[result:ok]", "map[result:banned retryAfterSeconds:1]", 4},
+		{"0.1.0", []string{"tookMillis", "detected", "retryAfterSeconds"}, "map[result:ok]", "map[result:banned]", 5},
 	} {
 		t.Run(test.release, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var got []string
-				unknown, refusals := append(test.unknown, "confirmed", "quota"), 0
+				unknown, refusals := append(test.unknown, "confirmed", "quota", "cause"), 0
 				c := over(t, func(r *http.Request) (*http.Response, error) {
 					var body map[string]any
 					err := json.NewDecoder(r.Body).Decode(&body)
@@ -94,7 +96,7 @@ func TestReportsToReleasedServers(t *testing.T) {
 				success := lease.Report{Outcome: lease.OK, Took: time.Second, Quota: lease.Quota{Limit: 9, Remaining: 8}}
 				for range 5 {
 					testenv.Check(t, c.Report(t.Context(), "L", success))
-					testenv.Check(t, c.Report(t.Context(), "L", lease.Report{Outcome: lease.Banned, RetryAfter: time.Second, Detected: true, Confirmed: true}))
+					testenv.Check(t, c.Report(t.Context(), "L", lease.Report{Outcome: lease.Banned, RetryAfter: time.Second, Detected: true, Confirmed: true, Cause: lease.CauseUntestedWait}))
 				}
 				if want := slices.Repeat([]string{test.ok, test.ban}, 5); !slices.Equal(got, want) || refusals != test.refusals {
 					t.Errorf("after %d refusals the server has %v", refusals, got)

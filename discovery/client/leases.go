@@ -178,7 +178,7 @@ func (c *Client) Release(ctx context.Context, id string) error {
 
 // Report reports the outcome of using a lease. A Quota that is impossible is left out.
 //
-// A server up to 0.4.0 gets neither Confirmed nor Quota. One up to 0.3.0 gets no Took, and takes a detected ban like any other. One
+// A server up to 0.7.0 gets no Cause. One up to 0.4.0 gets neither Confirmed nor Quota. One up to 0.3.0 gets no Took, and takes a detected ban like any other. One
 // up to 0.2.0 gets no Detected, and 0.1.0 no RetryAfter.
 func (c *Client) Report(ctx context.Context, id string, r lease.Report) error {
 	if id == "" {
@@ -190,7 +190,7 @@ func (c *Client) Report(ctx context.Context, id string, r lease.Report) error {
 func sentReport(r lease.Report) wire.ReportRequest {
 	report := wire.ReportRequest{
 		Result: string(r.Outcome), Target: r.Target, RetryAfterSeconds: wire.Seconds(max(r.RetryAfter, 0)), Detected: r.Detected,
-		Confirmed: r.Confirmed && r.Detected, Quota: sentQuota(r.Quota),
+		Confirmed: r.Confirmed && r.Detected, Quota: sentQuota(r.Quota), Cause: string(r.Cause),
 	}
 	if r.Took > 0 {
 		report.TookMillis = min(max(r.Took.Milliseconds(), 1), wire.MaxTookMillis)

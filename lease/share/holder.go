@@ -7,7 +7,6 @@ import (
 	"sync"
 
 	"github.com/proxyfleet/fleet/internal/panics"
-	"github.com/proxyfleet/fleet/internal/request/history/shared"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/internal/engine"
 	"github.com/proxyfleet/fleet/lease/valkeylog"
@@ -162,7 +161,7 @@ func (t *term) onLeases(ctx context.Context, c call) (lease.Grant, error) {
 		return lease.Grant{}, t.store.Release(ctx, c.Lease)
 	case report:
 		if c.Inferred {
-			ctx = shared.Inferred(ctx)
+			c.Report.Cause = lease.CauseUntestedWait
 		}
 		return lease.Grant{}, t.store.Report(ctx, c.Lease, c.Report)
 	default:

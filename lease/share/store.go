@@ -22,7 +22,6 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/pause"
-	"github.com/proxyfleet/fleet/internal/request/history/shared"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/internal/engine"
 	"github.com/proxyfleet/fleet/lease/valkeylog"
@@ -128,7 +127,7 @@ func (s *Store) Release(ctx context.Context, id string) error {
 
 // Report implements [lease.Store].
 func (s *Store) Report(ctx context.Context, id string, r lease.Report) error {
-	_, err := s.do(ctx, call{Method: report, Lease: id, Report: r, Inferred: shared.IsInferred(ctx)})
+	_, err := s.do(ctx, call{Method: report, Lease: id, Report: r, Inferred: r.Cause == lease.CauseUntestedWait})
 	return err
 }
 

@@ -10,7 +10,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/proxyfleet/fleet/internal/request/history/shared"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/valkeytest"
 	"github.com/proxyfleet/fleet/lease"
@@ -128,8 +127,8 @@ func TestInferredRetryAfterIsTested(t *testing.T) {
 	t.Parallel()
 	_, other, _ := pair(t, valkeytest.Start(t, valkeytest.Valkey).Released().URL(valkeytest.LongTerm))
 	id := acquire(t, other, lease.Request{Target: "shop"}).ID
-	refusal := lease.Report{Outcome: lease.RateLimited, RetryAfter: 10 * time.Minute, Detected: true, Confirmed: true}
-	want(t, nil, other.Report(shared.Inferred(t.Context()), id, refusal))
+	refusal := lease.Report{Outcome: lease.RateLimited, RetryAfter: 10 * time.Minute, Detected: true, Confirmed: true, Cause: lease.CauseUntestedWait}
+	want(t, nil, other.Report(t.Context(), id, refusal))
 	want(t, nil, other.Release(t.Context(), id))
 	acquire(t, other, lease.Request{Target: "shop", Wait: 30 * time.Second})
 }

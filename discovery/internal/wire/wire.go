@@ -265,7 +265,7 @@ type ReportRequest struct {
 	// unreachable then counts as rate_limited, unless the pace is fixed. Since 0.3.0.
 	Detected bool `json:"detected,omitempty"`
 	// TookMillis is the time to the response headers, up to a day. With ok, it puts much slower proxies last for leases with
-	// `spread`, and spares probes. With unreachable and Detected, it says that the site has answered, as with 503, so that no fallback
+	// `spread`, and spares probes. With unreachable and Detected, it stands for the Cause overloaded, so that no fallback
 	// proxy takes over. Since 0.4.0.
 	TookMillis int64 `json:"tookMillis,omitempty"`
 	// Confirmed marks a detected refusal that the client has shown to be neither chance nor due to its URL. Such a client holds back
@@ -274,6 +274,9 @@ type ReportRequest struct {
 	// Quota is what a successful response has stated. The server keeps the proxy within it, unless the pace is fixed. With
 	// "rate_limited" it is the limit that has refused the request. Since 0.5.0.
 	Quota Quota `json:"quota,omitzero"`
+	// Cause says how the target has refused. With unreachable it is "overloaded" if the site has answered, as with 503, or "silent".
+	// "untested_wait" means that RetryAfterSeconds may hold only for one URL, so that the server tests it. Other values are ignored. Since 0.8.0.
+	Cause string `json:"cause,omitempty"`
 }
 
 // MaxTookMillis is the highest TookMillis of a report: a day.

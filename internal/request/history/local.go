@@ -134,11 +134,7 @@ func (v *local) Weigh(ctx context.Context, a Answer) Verdict {
 	verdict, confirmed := v.weigh(&a)
 	for _, refusal := range confirmed {
 		on := lease.Lease{ID: refusal.Lease, Target: v.keys.Target, Proxy: lease.Endpoint{Name: refusal.Proxy}}
-		if refusal.Inferred {
-			v.report(shared.Inferred(ctx), on, reportOf(refusal, on.Target))
-		} else {
-			v.report(ctx, on, reportOf(refusal, on.Target))
-		}
+		v.report(ctx, on, reportOf(refusal, on.Target))
 	}
 	return verdict
 }

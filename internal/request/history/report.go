@@ -9,7 +9,7 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// answered is the Report.Took of a 503. A report has no status, and any time above 0 tells it from silence, which opens a fallback.
+// answered is the Report.Took of a 503, for stores that do not know Report.Cause.
 const answered = time.Nanosecond
 
 // worthReporting returns the confirmed refusals that the store should hear of. A cooldown needs one report, and only a pace learns
@@ -37,7 +37,12 @@ func reportOf(refusal blame.Refusal, target string) lease.Report {
 	case e == classify.Unanswered && refusal.NeverServed:
 		report.Detected, report.Confirmed = false, false
 	case e == classify.SiteError, refusal.Overloaded:
-		report.Took = answered
+		report.Cause, report.Took = lease.CauseOverloaded, answered
+	default:
+		report.Cause = lease.CauseSilent
+	}
+	if refusal.Inferred {
+		report.Cause = lease.CauseUntestedWait
 	}
 	return report
 }

@@ -33,6 +33,8 @@ type crawl struct {
 	shuffle bool   // the seed decides the order of the exits
 	signs   lease.Signs
 
+	ownContext bool // the store has a wrapper that gives each report a new context
+
 	workers   int                                  // defaults to 8
 	processes int                                  // share the workers and one lease store; defaults to 1
 	gateway   bool                                 // in place of leasehttp; such a run does not repeat exactly

@@ -48,6 +48,9 @@ func newFleet(ctx context.Context, t *testing.T, s *site, log lease.Log) *fleet 
 	audit := newAudit(t, s, store)
 	skewed := skewedStore{store, audit}
 	c := leasehttp.Config{Store: skewed, Base: &http.Transport{DialContext: audit.counting(s.dialer(ctx))}, Logger: audit.logger()}
+	if s.ownContext {
+		c.Store = detachedStore{skewed}
+	}
 	if s.trace != nil {
 		c.Store = &tracedStore{skewedStore: skewed, site: s}
 	}
@@ -139,6 +142,12 @@ func (s skewedStore) Acquire(ctx context.Context, r lease.Request) (lease.Grant,
 	grant, err := s.Memory.Acquire(ctx, r)
 	pause.For(ctx, time.Nanosecond)
 	return grant, err
+}
+
+type detachedStore struct{ skewedStore }
+
+func (s detachedStore) Report(_ context.Context, id string, r lease.Report) error {
+	return s.Memory.Report(context.Background(), id, r) //nolint:contextcheck // that is what it imitates
 }
 
 // tracedStore logs the reports of anything but a page.

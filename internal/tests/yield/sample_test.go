@@ -45,7 +45,7 @@ func requestsOf(t *testing.T, seed int) (requests []string) {
 }
 
 func crawlNamed(t *testing.T, name string) named {
-	all := slices.Concat(messyCrawls(), fail2banFleets(), limiters(), recoveries())
+	all := slices.Concat(messyCrawls(), fail2banFleets(), limiters(), recoveries(), stalls())
 	i := slices.IndexFunc(all, func(n named) bool { return n.name == name })
 	if i < 0 {
 		t.Fatalf("no crawl has the name %s", name)

@@ -197,6 +197,7 @@ type Report struct {
 	Confirmed  bool          `json:"Confirmed,omitzero"`
 	Quota      lease.Quota   `json:"Quota,omitzero"`
 	Part       string        `json:"Part,omitzero"`
+	Cause      lease.Cause   `json:"-"` // a server with a history finds the causes itself, and one of 0.7.0 would refuse the field
 }
 
 func isPossible(q lease.Quota) bool {

@@ -36,15 +36,3 @@ func (s *Slot) Batched(ctx context.Context) context.Context {
 
 // IsBatched reports whether ctx comes from Batched.
 func (s *Slot) IsBatched(ctx context.Context) bool { return ctx.Value(batchKey{s}) != nil }
-
-type inferredKey struct{}
-
-// Inferred returns a context for the report of a Retry-After that was named for one URL, and may not hold for others. The store then ends
-// one such backoff of the target early, at growing intervals, and a success ends all of them. A store that passes reports on to another process
-// must pass this on too.
-func Inferred(ctx context.Context) context.Context {
-	return context.WithValue(ctx, inferredKey{}, true)
-}
-
-// IsInferred reports whether ctx comes from [Inferred].
-func IsInferred(ctx context.Context) bool { return ctx.Value(inferredKey{}) != nil }
