@@ -104,8 +104,7 @@ func TestPlainStream(t *testing.T) {
 		body, err := io.ReadAll(c.resp.Body)
 		f.equal("body", string(body), "xxx")
 		f.equal("error", err, io.ErrUnexpectedEOF)
-		const check = ", a CONNECT shop.test:80" // after 25, 50, 100 and 200 seconds, and in no later pause
-		f.equal("requests to proxies", &f.seen, "a GET shop.test"+strings.Repeat(check, 4))
+		f.equal("the request, and one check", &f.seen, "a GET shop.test, a CONNECT shop.test:80")
 	})
 }
 

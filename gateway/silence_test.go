@@ -108,6 +108,7 @@ func TestCopyGivesNoWorseAnswer(t *testing.T) {
 			copy   http.HandlerFunc
 		}{
 			{55 * time.Second, status(403)}, {55 * time.Second, status(404)}, {55 * time.Second, status(500)},
+			{55 * time.Second, http.RedirectHandler("/busy", http.StatusFound).ServeHTTP},
 			{5 * time.Minute, status(409)}, {5 * time.Minute, status(429)}, {5 * time.Minute, status(503)}, {5 * time.Minute, abort},
 		} {
 			virtual(t, func(f *fixture) {
@@ -165,7 +166,7 @@ func TestSiteThatIsAlwaysSlowGetsNoMoreCopies(t *testing.T) {
 
 func TestSilentProxyEndsItsAttempts(t *testing.T) {
 	for _, c := range []struct{ user, request, want string }{
-		{"", post, "504 a in 35s"}, {"session=s", post, "504 a in 35s"}, {"session=s", get, "504 a in 40s"},
+		{"", post, "504 a in 35s"}, {"session=s", post, "504 a in 35s"}, {"session=s", get, "504 a in 35s"},
 	} {
 		virtual(t, func(f *fixture) {
 			f.proxy("a", silent)
@@ -211,4 +212,41 @@ func TestSlowPOSTOutlastsItsChecks(t *testing.T) {
 			f.equal("POSTs", strings.Count(f.seen.String(), "POST"), 1)
 		})
 	}
+}
+
+func TestLongPollThatGivesWayToItsCopy(t *testing.T) {
+	virtual(t, func(f *fixture) {
+		f.proxy("a", f.relayTo(inTurn(new(atomic.Int32), after(31*time.Second, status(409)), after(50*time.Second, text("news")))))
+		f.equal("answer", f.timed("", get+"updates?timeout=50"), "200 a in 1m20s")
+	})
+}
+
+func TestAbandonedLongPollsMoveNoSession(t *testing.T) {
+	virtual(t, func(f *fixture) {
+		f.proxy("a", f.relayTo(silent))
+		f.working("b")
+		for range 4 {
+			c := f.open()
+			go io.WriteString(c, head("session=s", get+"poll", "Cookie: id=1"))
+			advance(34 * time.Second)
+			c.Close()
+			advance(time.Second)
+		}
+		f.equal("requests through another proxy", strings.Count(f.seen.String(), "b "), 0)
+	})
+}
+
+func TestCopyAndChecksDoNotFillAProxyThatQueues(t *testing.T) {
+	eachVersionVirtually(t, func(v visitor) {
+		places, relay := make(chan struct{}, 2), v.relayTo(after(3*time.Minute, text("report")))
+		v.proxy("a", inTurn(new(atomic.Int32), relay, status(200), func(w http.ResponseWriter, r *http.Request) {
+			if len(places) > 0 { // the copy has the last place
+				silent(w, r)
+				return
+			}
+			places <- struct{}{}
+			relay(w, r)
+		}))
+		v.equal("page", v.read(v.Get(shop+"report?id=1")).body, "report")
+	})
 }

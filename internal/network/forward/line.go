@@ -48,9 +48,11 @@ func NewLine(conn, socket net.Conn, settings *http.Transport) *Line {
 
 // Reusable reports whether the line can take another request: the server has sent one whole response, and nothing since.
 func (l *Line) Reusable() bool {
-	if !l.free.Load() {
-		return false
-	}
+	return l.free.Load() && l.isQuiet()
+}
+
+// isQuiet reports whether nothing has arrived since the last response.
+func (l *Line) isQuiet() bool {
 	if !l.watched {
 		return Pending(l.socket) == 0 && l.buffersAreEmpty()
 	}
@@ -88,7 +90,7 @@ func (l *Line) release() {
 }
 
 // RoundTrip sends a request, and calls GotConn and Got1xxResponse of its trace. An error closes the line. If the server had closed
-// it before, the error is [io.ErrUnexpectedEOF] or a [*net.OpError].
+// it before, or has sent bytes during GotConn, the error is [io.ErrUnexpectedEOF] or a [*net.OpError].
 func (l *Line) RoundTrip(req *http.Request) (*http.Response, error) {
 	ctx := req.Context()
 	l.free.Store(false)
@@ -110,7 +112,11 @@ func (l *Line) close() { _ = l.socket.Close() }
 func (l *Line) exchange(req *http.Request) (*http.Response, error) {
 	trace, reused := httptrace.ContextClientTrace(req.Context()), l.used
 	if l.used = true; trace != nil && trace.GotConn != nil {
+		began := time.Now()
 		trace.GotConn(httptrace.GotConnInfo{Conn: l.conn, Reused: reused})
+		if reused && time.Since(began) >= time.Millisecond && !l.isQuiet() { // the caller has waited, as for a pace
+			return nil, io.ErrUnexpectedEOF
+		}
 	}
 	_ = l.conn.SetDeadline(time.Now().Add(l.timeout))
 	if err := req.Write(l.out); err != nil {

@@ -102,6 +102,22 @@ func TestLine(t *testing.T) {
 	}
 }
 
+func TestLineNoticesBytesWhileItsRequestWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		near, far := net.Pipe()
+		defer near.Close()
+		l := lineTo(near, near, far, page, page)
+		fetch(t.Context(), l)
+		paced := httptrace.WithClientTrace(t.Context(), &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) {
+			io.WriteString(far, okHead+"Content-Length: 5\r\n\r\nother")
+			time.Sleep(time.Second)
+		}})
+		if got := fetch(paced, l); got != "unexpected EOF" {
+			t.Errorf("got %q, want the error of a stale connection", got)
+		}
+	})
+}
+
 // tunnel is a connection of a custom dialer, which hides its socket.
 type tunnel struct{ net.Conn }
 

@@ -13,8 +13,9 @@ const (
 	maxAssetHosts = 3
 	// A trial passes with trialRefused refusals of assets, and fails when trialServed in a row are served.
 	trialRefused, trialServed = 3, 4
-	// fewAssets is the most assets for each page at which one refusal is enough. A wrong result then costs little, unlike in a browser.
-	fewAssets = 2
+	// With at most fewAssets for each page, one refusal is enough, and patientTrial replaces trialServed. A wrong result then costs little,
+	// unlike in a browser.
+	fewAssets, patientTrial = 2, 16
 )
 
 // joinedAssets says which assets belong to a site of pages. Most sites limit only their pages, so assets begin as a part of their own. Where one
@@ -27,6 +28,7 @@ type joinedAssets struct {
 
 	trial           digest // the host, or 0
 	missing, served int    // the refusals that the trial still needs, and the assets that were served in a row
+	patience        int    // the assets in a row that end the trial
 	paced           bool   // the last answer has come at a pace
 }
 
@@ -50,7 +52,7 @@ func (j *joinedAssets) review(a Answer, onTrial, limited bool) (passed digest) {
 	if limited && j.missing <= 0 {
 		passed = j.trial
 	}
-	if limited || j.served >= trialServed {
+	if limited || j.served >= j.patience {
 		j.trial = 0
 	}
 	return passed
@@ -89,9 +91,9 @@ func (v *Visit) beginTrial(now time.Time) {
 	if pages == nil || pages.confirmed > 0 || pages.assets.paced {
 		return
 	}
-	pages.assets = joinedAssets{hosts: pages.assets.hosts, trial: v.host}
+	pages.assets = joinedAssets{hosts: pages.assets.hosts, trial: v.host, patience: patientTrial}
 	if v.site.attempts > fewAssets*pages.attempts {
-		pages.assets.missing = trialRefused - 1
+		pages.assets.missing, pages.assets.patience = trialRefused-1, trialServed
 	}
 }
 

@@ -48,13 +48,33 @@ type urlState struct {
 
 // targetState is what the recorded requests have shown about a target.
 type targetState struct {
-	served  uint64 // the last request that succeeded
-	failing bool   // a request has failed since
-
-	// passing is the longest series of unanswered attempts that a page through the same proxy has ended lately, up to maxPassing.
-	passing  entry[int]
+	served   uint64   // the last request that succeeded
+	failing  bool     // a request has failed since
 	suspects []string // proxies whose last attempt failed without proof of their fault
 	limited  []string // proxies whose last answer was a rate limit that needed no proof, as under a fixed pace
+
+	passing entry[passingFaults]
+}
+
+// passingFaults are the series of unanswered attempts that a page through the same proxy has ended lately. Some sites drop connections or
+// break off bodies at every proxy, and then short series are chance. TestSiteThatBreaksOffCostsNoProxyItsPlace in package route fails
+// without it.
+type passingFaults struct {
+	longest int    // up to maxPassing
+	proxy   string // of the latest
+	several bool   // proxies have had one
+}
+
+func (p passingFaults) with(proxy string, series int) passingFaults {
+	return passingFaults{max(p.longest, min(series, maxPassing)), proxy, p.several || (p.proxy != "" && p.proxy != proxy)}
+}
+
+// chance returns the length of a series that shows nothing.
+func (p passingFaults) chance() int {
+	if !p.several {
+		return 0
+	}
+	return passingFactor * p.longest
 }
 
 // pairState is what the recorded requests have shown about one proxy at one target.
@@ -100,9 +120,7 @@ func (p Page) Recall(proxy string) Past {
 	defer p.unlock()
 	pair := h.pairs.get(proxyKey{proxy, p.target.id}, now)
 	url, t := h.urls.get(p.url, now), p.target.state.get(now)
-	// Some sites drop connections or break off bodies at every proxy, and then short series are chance.
-	// TestSiteThatBreaksOffCostsNoProxyItsPlace in package route fails without this.
-	unanswered := max(pair.unanswered-passingFactor*t.passing.get(now), 0)
+	unanswered := max(pair.unanswered-t.passing.get(now).chance(), 0)
 	sameURL := pair.last.url == p.url && url.served > pair.last.request
 	anyURL := unanswered+1 >= anyURLAfter && t.served > pair.last.request
 	return Past{
@@ -146,8 +164,11 @@ func (p Page) Record(attempts []Attempt) {
 
 func (p Page) recordSuccess(proxy string, t *targetState, now time.Time) {
 	key := proxyKey{proxy, p.target.id}
-	if series := min(p.h.pairs.get(key, now).unanswered, maxPassing); series > 0 && series >= t.passing.get(now) {
-		t.passing = entry[int]{value: series, expires: now.Add(seriesMemory)}
+	if series := p.h.pairs.get(key, now).unanswered; series > 0 {
+		t.passing.value = t.passing.get(now).with(proxy, series)
+		if series >= t.passing.value.longest { // short series must not keep a long one in memory
+			t.passing.expires = now.Add(seriesMemory)
+		}
 	}
 	p.h.pairs.put(key, pairState{served: true}, now)
 	p.h.fetched.put(proxyKey{proxy, p.url}, true, now)

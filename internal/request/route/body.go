@@ -65,9 +65,10 @@ func (b *streamedBody) Read(p []byte) (n int, err error) {
 	return n, b.err
 }
 
-// endingBy returns how the body ends by the failure of a read that has taken some time. An endless body has no other end.
+// endingBy returns how the body ends by the failure of a read that has taken some time. A client may leave a quiet stream at any time,
+// but has waited in vain for a document or a body of known length.
 func (b *streamedBody) endingBy(failure *Error, took time.Duration) ending {
-	waitedInVain := failure.By == Client && took >= givenUpAfter
+	waitedInVain := failure.By == Client && took >= givenUpAfter && (b.x.resp.ContentLength > 0 || isHTML(b.x.resp))
 	if (failure.BrokeOff() || waitedInVain) && !isEndless(b.x.resp) {
 		return cutOff
 	}

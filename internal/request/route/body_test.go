@@ -88,3 +88,34 @@ func TestSiteThatBreaksOffCostsNoProxyItsPlace(t *testing.T) {
 		}
 	}
 }
+
+func TestClientThatLeavesAQuietStreamBlamesNoProxy(t *testing.T) {
+	eachFront(t, func(f *rig) {
+		f.site("a", func(w http.ResponseWriter, r *http.Request) {
+			w.Header().Set("Content-Type", "application/x-ndjson")
+			io.WriteString(w, "{}\n")
+			http.NewResponseController(w).Flush()
+			silent(w, r)
+		})
+		f.working("b")
+		f.fetchAll(40)
+		f.equal("faults", &f.store.faults, "")
+	})
+}
+
+func TestPassingFaultOfOneProxyProtectsNoOther(t *testing.T) {
+	asGateway(t, func(f *rig) {
+		breaks := map[string]int{"b": 3}
+		for _, name := range []string{"a", "b", "c"} {
+			f.site(name, halfThen(func(w http.ResponseWriter, r *http.Request) {
+				if breaks[name]--; breaks[name] >= 0 {
+					breakOff(w, r)
+				}
+				otherHalf(w, r)
+			}))
+		}
+		f.fetchAll(30)
+		breaks["a"] = 100
+		f.equal("attempts of the broken proxy", f.fetchAll(100)["a"], 5)
+	})
+}

@@ -28,16 +28,19 @@ const minCopyAfter = 30 * time.Second
 // A transfer that stays silent for far longer gets one more copy, on a new connection. That may use the same proxy.
 type hedge struct {
 	late     []*transfer
-	hasCopy  bool            // a late transfer has been silent
 	answered context.Context // ends when winner is set
 	announce context.CancelFunc
 	winner   *atomic.Pointer[transfer]
+	hasCopy  *atomic.Bool // a late transfer has been silent; nil without late ones
 }
+
+// isCopying reports whether a late transfer has got a copy.
+func (h *hedge) isCopying() bool { return h.hasCopy != nil && h.hasCopy.Load() }
 
 // patience returns the time after which a transfer is late, or 0 if it is not hedged. lateAfter is what the history suggests, or 0.
 func (h *hedge) patience(x *transfer, lateAfter time.Duration) time.Duration {
 	switch a := x.attempt; {
-	case h.hasCopy, x.rules.Custom != nil, !mayOverlap(x.request), a.Follows && !a.Rotating:
+	case h.isCopying(), x.rules.Custom != nil, !mayOverlap(x.request), a.Follows && !a.Rotating:
 		return 0
 	case !a.Rotating:
 		return lateAfter << len(h.late)
@@ -51,7 +54,7 @@ func (h *hedge) patience(x *transfer, lateAfter time.Duration) time.Duration {
 // So by default only a request that can hardly name such state is sent twice.
 func (h *hedge) permits(req *http.Request, repeat lease.Repeat) permits {
 	switch {
-	case h.hasCopy: // it is the last hedged request, and only retries follow it
+	case h.isCopying(): // it is the last hedged request, and only retries follow it
 		return nil
 	case len(h.late) > 0:
 		return h.late[0].gate.permits
@@ -161,7 +164,7 @@ func markLate(x *transfer) {
 // markSilent notes that a late transfer gets a copy. A reused connection may have died while it was idle, which shows nothing about the
 // site or the proxy.
 func (h *hedge) markSilent(x *transfer) {
-	h.hasCopy = true
+	h.hasCopy.Store(true)
 	x.attempt.silent = true
 	if x.exchange.Reused() {
 		x.attempt.Result = classify.Result{}
@@ -172,15 +175,18 @@ func (h *hedge) markSilent(x *transfer) {
 func (h *hedge) add(x *transfer) {
 	if len(h.late) == 0 {
 		h.answered, h.announce = context.WithCancel(context.Background())
-		h.winner = new(atomic.Pointer[transfer])
+		h.winner, h.hasCopy = new(atomic.Pointer[transfer]), new(atomic.Bool)
 	}
 	h.late = append(h.late, x)
-	winner, announce := h.winner, h.announce
+	winner, announce, hasCopy := h.winner, h.announce, h.hasCopy
 	go func() {
 		<-x.exchange.Done()
 		if !endsWait(x) {
 			x.attempt.release() // retries that kept their leases could wait for each other
 			return
+		}
+		if resp, _, err := x.exchange.Response(); err == nil && hasCopy.Load() && saysBusy(resp.StatusCode) { //nolint:bodyclose // the transfer closes it
+			return // some long polls give way to the next one
 		}
 		winner.CompareAndSwap(nil, x)
 		announce()
@@ -257,11 +263,11 @@ func (h *hedge) settle(x *transfer, result classify.Result, lateAfter time.Durat
 		return
 	}
 	served := result.Kind.Succeeded() && result.Status < http.StatusBadRequest
+	if h.isCopying() { // a site may redirect the copy to a page that says "busy"
+		served, lateAfter = served && result.Kind != classify.Redirected, cmp.Or(lateAfter, givenUpAfter)
+	}
 	if !served && !x.gate.isOnlySender() {
 		return
-	}
-	if h.hasCopy {
-		lateAfter = cmp.Or(lateAfter, givenUpAfter)
 	}
 	if !served || result.Took >= lateAfter {
 		h.excuse()
@@ -306,9 +312,13 @@ func mayCopy(x *transfer) bool {
 // copyAfter returns the time after which a request is silent. lateAfter is as in [hedge.patience], and leaves a hedged request its time.
 func copyAfter(lateAfter time.Duration) time.Duration { return max(minCopyAfter, lateAfter*3/2) }
 
-// saysBusy reports whether a site may have given an answer because it is still working on another copy of the request.
-func saysBusy(r classify.Result) bool {
-	return r.Throttled() || r.Status == http.StatusConflict || r.Status == http.StatusLocked || r.Status == http.StatusTooEarly
+// saysBusy reports whether a site may have answered with a status because it has another copy of the request.
+func saysBusy(status int) bool {
+	switch status {
+	case http.StatusConflict, http.StatusLocked, http.StatusTooEarly, http.StatusTooManyRequests, http.StatusServiceUnavailable:
+		return true
+	}
+	return false
 }
 
 // mayOverlap reports whether a site may work on a request twice concurrently, and is expected to answer it immediately.

@@ -27,7 +27,10 @@ func (s *sender) via(request *Request, a *attempt) upstream.Via {
 	via := upstream.Via{
 		Proxy: a.Proxy, Lease: &a.Lease.Lease, Client: request.Client, Session: request.Session, Address: request.Address,
 		TunnelTimeout: a.exitPatience, MayResend: a.MayResend, Certified: request.Certified,
-		NewConnection: a.afterSilence, CheckFirst: a.repeatsLogin(),
+		NewConnection: a.afterSilence,
+	}
+	if a.repeatsLogin() {
+		via.Original = a.copyOf.exchange
 	}
 	if s.limits != nil {
 		via.Allowance = s.limits.Allowance(a.Proxy, a.flow.Key.Country)
@@ -47,6 +50,7 @@ func (s *sender) open(ctx context.Context, request *Request, a *attempt) *transf
 		x.gate.interval = a.Lease.Pacing.Interval
 	}
 	x.exchange = s.pool.Open(via, x.request)
+	a.exchange = x.exchange
 	a.flow.Usage, a.flow.Conn = x.exchange.Usage(), x.exchange
 	s.meter.Open(&a.flow)
 	return x

@@ -131,18 +131,15 @@ func TestTunnelsLeaveBrokenProxy(t *testing.T) {
 }
 
 func TestRequestsLeaveBrokenProxy(t *testing.T) {
-	for _, c := range []struct {
-		broken   http.HandlerFunc
-		requests int // for two attempts
-	}{{status(502), 2}, {status(504), 2}, {silent, 1}} {
+	for _, broken := range []http.HandlerFunc{status(502), status(504), silent} {
 		eachFront(t, func(f *rig) {
-			f.proxy("a", c.broken)
+			f.proxy("a", broken)
 			f.working("b", "c")
-			for range c.requests {
+			for range 2 {
 				f.get(shop("s"))
 			}
 			f.equal("requests through other proxies", &f.seen, "")
-			f.equal("the answer after the third attempt", f.get(shop("s")), "200 b")
+			f.equal("the third answer", f.get(shop("s")), "200 b")
 			f.equal("the next answer", f.get(shop("s")), "200 b")
 			f.equal("faults", &f.store.faults, "a unreachable shop.test")
 			f.equal("leases of the broken proxy", f.store.Active("default/a"), 0)

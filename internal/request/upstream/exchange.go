@@ -206,9 +206,7 @@ func (x *Exchange) beforeWrite() {
 		}
 		x.delay(delay)
 	}
-	if !x.via.CheckFirst { // a proxy that is not at work may still accept the connection
-		x.watch.beginWait()
-	}
+	x.watch.beginWait()
 	x.setStage(Waiting)
 	x.sent.Store(true)
 }
@@ -250,6 +248,9 @@ func (x *Exchange) dialTunnel(address string) (net.Conn, error) {
 	conn, _, err := d.Tunnel(ctx, proxyOf(endpoint, cfg.ProxyTLS), address) // HTTP and TLS servers send nothing ahead
 	if err == nil {
 		x.via.Hooks.TunnelOpened()
+		if original := x.via.Original; original != nil { // the proxy is at work, whatever becomes of a check under way
+			original.watch.beginWait()
+		}
 		x.setStage(Securing)
 	}
 	return conn, err

@@ -67,8 +67,8 @@ type Via struct {
 	MayResend bool
 	// NewConnection keeps an exchange from the idle connections, which may have died in silence.
 	NewConnection bool
-	// CheckFirst makes the check of Config.CheckAfter begin together with the exchange.
-	CheckFirst bool
+	// Original is the silent exchange of which this one is a copy with the same proxy and login, or nil. It has been sent.
+	Original *Exchange
 	// Hooks must be set for an exchange.
 	Hooks Hooks
 }

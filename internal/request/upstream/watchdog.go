@@ -27,31 +27,35 @@ func (proxySilentError) Error() string {
 func (proxySilentError) Timeout() bool { return true }
 
 // watchdog tells a slow site from a dead proxy. When an exchange has waited for data for Config.CheckAfter, it asks the proxy for a
-// tunnel to the same host, with the same login. Any answer shows that the proxy is at work, and doubles the time to the next check,
-// so that a quiet stream causes few. Without an answer the exchange ends.
+// tunnel to the same host, with the same login. Without any answer the exchange ends. It checks only once, because each check of a
+// long poll or a quiet stream may be wrong.
 //
 // It is safe for concurrent use. A nil watchdog does nothing.
 type watchdog struct {
 	x     *Exchange
 	timer *time.Timer
-	since atomic.Int64  // the age of the exchange when its wait began, or -1 while it does not wait
-	after time.Duration // only the function of the timer uses it
+	since atomic.Int64 // the age of the exchange when its wait began, or -1 while it does not wait
 }
 
-// newWatchdog returns a watchdog for an exchange that is about to be sent, or nil if the pool makes no checks.
+// newWatchdog returns a watchdog for an exchange that is about to be sent, or nil if it makes no check. A copy shares the check of its
+// original, because further connections could fill a proxy that queues them.
 func newWatchdog(x *Exchange) *watchdog {
-	if x.pool.cfg.CheckAfter == 0 {
+	if original := x.via.Original; original != nil {
+		context.AfterFunc(original.ctx, func() {
+			if cause := context.Cause(original.ctx); IsProxySilent(cause) && x.Stage() < Receiving {
+				x.cancel(cause)
+			}
+		})
 		return nil
 	}
-	w := &watchdog{x: x, after: x.pool.cfg.CheckAfter}
-	if x.via.CheckFirst {
-		w.after = 0
-	} else {
-		w.endWait() // connecting has its own timeouts
+	after := x.pool.cfg.CheckAfter
+	if after == 0 {
+		return nil
 	}
-	first := w.after
-	w.timer = time.AfterFunc(x.pool.cfg.CheckAfter, w.inspect)
-	w.timer.Reset(first) // inspect needs the field timer
+	w := &watchdog{x: x}
+	w.endWait() // connecting has its own timeouts
+	w.timer = time.AfterFunc(after, w.inspect)
+	w.timer.Reset(after) // orders the assignment before the call of inspect
 	return w
 }
 
@@ -74,28 +78,20 @@ func (w *watchdog) stop() {
 	}
 }
 
-// left returns the time to the next check.
-func (w *watchdog) left() time.Duration {
-	if since := w.since.Load(); since >= 0 {
-		return w.after - (w.x.Age() - time.Duration(since))
-	}
-	return w.after
-}
-
-// inspect checks the proxy if that is due, and sets the timer again until the exchange has ended.
+// inspect checks the proxy if that is due, and otherwise sets the timer again.
 func (w *watchdog) inspect() {
 	x, since := w.x, w.since.Load()
-	if x.ctx.Err() != nil {
-		return
+	left := x.pool.cfg.CheckAfter
+	if since >= 0 {
+		left -= x.Age() - time.Duration(since)
 	}
-	if w.left() <= 0 {
-		if x.isProxySilent() && w.since.Load() == since {
-			x.cancel(proxySilentError{})
-			return
-		}
-		w.after = max(2*w.after, x.pool.cfg.CheckAfter)
+	switch {
+	case x.ctx.Err() != nil:
+	case left > 0:
+		w.timer.Reset(left)
+	case x.isProxySilent() && w.since.Load() == since:
+		x.cancel(proxySilentError{})
 	}
-	w.timer.Reset(w.left())
 }
 
 // isProxySilent reports whether the proxy ignores a request for a tunnel to the site. A proxy at its limit of connections may queue
