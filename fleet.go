@@ -169,6 +169,11 @@ func (f *Fleet) Run(ctx context.Context) error {
 	return failure
 }
 
+// Pause stops reconciling until resume is called: it cancels the passes in progress and waits for them, and the fleet then writes
+// no record and creates or deletes no instance. Probes and leases go on, so a proxy that fails its probes is not leased, but none
+// reaches the phase Ready. Providers that are a [provider.Runner] keep running. Pause may be called at any time, and pauses nest.
+func (f *Fleet) Pause() (resume func()) { return f.scheduler.Pause() }
+
 // waitUntilListening waits until the providers that serve proxies in this process have opened their listeners, so that no lease
 // names a closed port.
 func (f *Fleet) waitUntilListening(ctx context.Context) error {

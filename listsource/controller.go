@@ -67,7 +67,8 @@ func (c *Controller) Restore(ctx context.Context) {
 	}
 }
 
-// Run follows the sources until ctx ends. Their passes run concurrently, so that a slow vendor delays only its own list.
+// Run follows the sources until ctx ends. Their passes run concurrently, so that a slow vendor delays only its own list. Once it
+// has returned it may be called again.
 func (c *Controller) Run(ctx context.Context) {
 	var passes sync.WaitGroup
 	defer passes.Wait()

@@ -72,8 +72,9 @@ func New(c Config) (*Controller, error) {
 	return &Controller{cfg: c}, nil
 }
 
-// Run keeps the pools until ctx ends. It is called once.
+// Run keeps the pools until ctx ends. Once it has returned it may be called again, and then starts as a new controller does.
 func (c *Controller) Run(ctx context.Context) {
+	c.states = nil
 	defer c.cfg.Leases.Expect(nil, nil)
 	defer c.cfg.Leases.SetStalls(nil)
 	defer c.passes.Wait()

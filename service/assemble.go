@@ -36,7 +36,7 @@ func (s *Service) assemble() (err error) {
 	s.connectByteLimits()
 	var fleetErr, monitorErr, gcErr error
 	s.fleet, fleetErr = s.newFleet(providers)
-	s.monitor, monitorErr = newMonitor(s.cfg, providers)
+	s.monitor, monitorErr = s.newMonitor(providers)
 	s.collector, gcErr = newCollector(s.cfg, s.store, providers, s.metrics)
 	if err := errors.Join(fleetErr, monitorErr, gcErr); err != nil {
 		return err
@@ -126,8 +126,9 @@ func (s *Service) newFleet(providers map[string]provider.Provider) (*fleet.Fleet
 }
 
 // newMonitor makes a monitor even if checks are off, because the API lists the providers through it.
-func newMonitor(c Config, providers map[string]provider.Provider) (*monitor.Monitor, error) {
-	sink := &recoveries{store: c.Store, next: c.Checks.Sink, providers: map[string]*recovery{}}
+func (s *Service) newMonitor(providers map[string]provider.Provider) (*monitor.Monitor, error) {
+	c := s.cfg
+	sink := pausableSink{&recoveries{store: c.Store, next: c.Checks.Sink, providers: map[string]*recovery{}}, &s.changes}
 	checks := monitor.Config{Providers: providers, Sink: sink, Logger: c.Logger, TracerProvider: c.TracerProvider}
 	if !c.Checks.Off {
 		checks.Interval, checks.Timeout = c.Checks.Interval, c.Checks.Timeout
@@ -142,7 +143,7 @@ func (s *Service) newHandler() (http.Handler, error) {
 	api.OpenLeases = leases.OpenLeases
 	api.Targets, api.Diagnoses = leases.Targets, s.Diagnoses
 	api.Explain, api.Providers = explain(s.fleet), s.monitor.Results
-	api.Sweeper, api.Held = s.collector, s.collector.heldBack
+	api.Sweeper, api.Held = pausableSweeper{s.collector, &s.changes}, s.collector.heldBack
 	api.Recorder, api.Logger, api.TracerProvider = s.metrics, s.cfg.Logger, s.cfg.TracerProvider
 	api.Warnings = s.warnings
 	api.ByteLimits, api.ChargeBytes = s.ByteLimits, s.receiveTraffic

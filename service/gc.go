@@ -17,7 +17,7 @@ import (
 // collector is the garbage collection of a service: a sweeper, or noSweeper if it is off.
 type collector interface {
 	discovery.Sweeper
-	// run sweeps at intervals until ctx ends. It is called once.
+	// run sweeps at intervals until ctx ends. It is called again after a pause.
 	run(ctx context.Context)
 	// heldBack returns how many orphans the deletion limit kept in the last sweep, by provider.
 	heldBack() map[string]int
@@ -77,7 +77,7 @@ type sweeper struct {
 	*heldRecorder
 }
 
-func (s sweeper) run(ctx context.Context) { _ = s.Run(ctx) } // fails only when called twice
+func (s sweeper) run(ctx context.Context) { _ = s.Run(ctx) } // it returns nil
 
 // Plan returns what a sweep would do.
 func (s sweeper) Plan(ctx context.Context) (discovery.SweepPlan, error) {

@@ -20,6 +20,7 @@ import (
 	"github.com/proxyfleet/fleet"
 	"github.com/proxyfleet/fleet/internal/decorator"
 	"github.com/proxyfleet/fleet/internal/diagnosis"
+	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/listsource"
 	"github.com/proxyfleet/fleet/metrics"
@@ -43,6 +44,7 @@ type Service struct {
 	sourceStore listsource.Store
 	limits      byteLimits
 	collector   collector
+	changes     pause.Gate // admits all that changes records or instances, except the reconciler
 	journal     diagnosis.Journal
 	handler     http.Handler
 	started     time.Time
@@ -115,11 +117,11 @@ func (s *Service) Run(ctx context.Context) error {
 	parts.Go(func() { s.watchSelectors(ctx) })
 	if s.sources != nil {
 		s.sources.Restore(ctx)
-		parts.Go(func() { s.sources.Run(ctx) })
+		parts.Go(func() { s.changes.Do(ctx, s.sources.Run) })
 	}
 	parts.Go(func() { s.documents.run(ctx, s.cfg.Documents) })
-	parts.Go(func() { s.collector.run(ctx) })
-	parts.Go(func() { s.runPools(ctx) })
+	parts.Go(func() { s.changes.Do(ctx, s.collector.run) })
+	parts.Go(func() { s.changes.Do(ctx, s.runPools) })
 	parts.Go(func() { s.logFindings(ctx) })
 	if !s.cfg.Checks.Off {
 		parts.Go(func() { _ = s.monitor.Run(ctx) }) // fails only when called twice

@@ -12,6 +12,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	"k8s.io/client-go/util/workqueue"
 
+	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/internal/text/message"
 	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/reconcile"
@@ -44,6 +45,8 @@ type queue struct {
 	log     *slog.Logger
 	// workers replaces laneWorkers for some lanes. It is set before run.
 	workers map[string]int
+	// gate admits each pass. It may be replaced before run.
+	gate *pause.Gate
 
 	mu      sync.Mutex
 	passes  map[proxy.Key]packedPass // the last one of each record
@@ -68,6 +71,7 @@ func newQueue(runner passRunner, providers []string, intervals reconcile.Interva
 		lanes:   map[string]workqueue.TypedInterface[proxy.Key]{"": workqueue.NewTyped[proxy.Key]()},
 		runner:  runner,
 		log:     log,
+		gate:    &pause.Gate{},
 		passes:  map[proxy.Key]packedPass{},
 	}
 	for _, name := range providers {
@@ -160,7 +164,7 @@ func (q *queue) serve(ctx context.Context, lane workqueue.TypedInterface[proxy.K
 		if ctx.Err() == nil {
 			q.served.Add(1)
 			q.admit()
-			q.pass(ctx, k)
+			q.gate.Do(ctx, func(ctx context.Context) { q.pass(ctx, k) })
 		}
 		lane.Done(k)
 		q.work.Done(k)
@@ -173,7 +177,7 @@ func (q *queue) pass(ctx context.Context, k proxy.Key) {
 	out := q.runner.pass(ctx, k)
 	wait, err := out.After, out.Err
 	switch {
-	case ctx.Err() != nil: // the fleet is shutting down
+	case ctx.Err() != nil: // the fleet is paused or shutting down
 		return
 	case errors.Is(err, proxy.ErrConflict):
 		wait = conflictRetry

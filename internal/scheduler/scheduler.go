@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 
 	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
@@ -50,6 +51,7 @@ type Scheduler struct {
 	tracker   *tracker
 	readiness *readiness
 	queue     atomic.Pointer[queue] // nil until Run
+	passes    pause.Gate
 }
 
 // New returns a scheduler. It starts nothing.
@@ -66,6 +68,7 @@ func (s *Scheduler) Run(ctx context.Context) error {
 	r := s.cfg.Reconciler
 	q := newQueue(s.tracker, slices.Collect(maps.Keys(r.Providers)), s.intervals, s.log)
 	q.workers = map[string]int{"": cmp.Or(s.cfg.ExternalWorkers, storeWorkers)}
+	q.gate = &s.passes
 	s.queue.Store(q)
 
 	var running sync.WaitGroup
@@ -79,6 +82,9 @@ func (s *Scheduler) Run(ctx context.Context) error {
 	}
 	return s.watch(ctx, q)
 }
+
+// Pause cancels the passes in progress, waits for them, and holds back all others until resume is called. The feed goes on.
+func (s *Scheduler) Pause() (resume func()) { return s.passes.Close() }
 
 // Ready returns nil once the feed has had every record that existed at the start, and otherwise the reason.
 func (s *Scheduler) Ready(ctx context.Context) error { return s.readiness.check(ctx) }

@@ -1,0 +1,58 @@
+package service
+
+import (
+	"context"
+	"fmt"
+	"sync"
+
+	"github.com/proxyfleet/fleet/discovery"
+	"github.com/proxyfleet/fleet/internal/pause"
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/provider/monitor"
+)
+
+var errPaused = fmt.Errorf("%w: the fleet makes no changes at the moment, as when it has no leader", lease.ErrNotReady)
+
+// Pause stops reconciling, pools, sources and garbage collection until resume is called, and waits for their work in progress.
+// The service goes on probing and leasing, as [github.com/proxyfleet/fleet.Fleet.Pause] describes, and applies edits of its
+// Documents. Checks.Sink gets no results.
+//
+// It is for a leader that cannot renew its term and knows of no successor. If another process has led in the meantime, replace
+// the service instead of resuming it. Pause may be called at any time, and pauses nest.
+func (s *Service) Pause() (resume func()) {
+	var resumeFleet func()
+	var pausing sync.WaitGroup
+	pausing.Go(func() { resumeFleet = s.fleet.Pause() })
+	open := s.changes.Close()
+	pausing.Wait()
+	return func() {
+		resumeFleet()
+		open()
+	}
+}
+
+// pausableSweeper refuses the sweeps of the API during a pause.
+type pausableSweeper struct {
+	discovery.Sweeper
+	gate *pause.Gate
+}
+
+func (s pausableSweeper) Sweep(ctx context.Context) (plan discovery.SweepPlan, err error) {
+	if !s.gate.Try(ctx, func(ctx context.Context) { plan, err = s.Sweeper.Sweep(ctx) }) {
+		return plan, errPaused
+	}
+	return plan, err
+}
+
+// pausableSink drops the results of checks during a pause.
+type pausableSink struct {
+	monitor.Sink
+	gate *pause.Gate
+}
+
+func (s pausableSink) Report(ctx context.Context, r monitor.Result) (err error) {
+	if !s.gate.Try(ctx, func(ctx context.Context) { err = s.Sink.Report(ctx, r) }) {
+		return nil
+	}
+	return err
+}
