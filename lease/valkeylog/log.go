@@ -57,9 +57,10 @@ type Log struct {
 	mu        sync.Mutex
 	queue     [][]lease.Record // batches
 	appended  uint64
-	durable   uint64        // what Sync confirms: it stays behind written while the engine is full
-	expire    func()        // see OnFull
-	heldUntil time.Time     // no other process can hold the log before
+	durable   uint64    // what Sync confirms: it stays behind written while the engine is full
+	expire    func()    // see OnFull
+	heldUntil time.Time // no other process can hold the log before, unless it is offered
+	offer     offer
 	outage    error         // why the last write failed
 	over      error         // why the log accepts no more records
 	changed   chan struct{} // closed and replaced by update
@@ -114,19 +115,30 @@ func (l *Log) Append(records ...lease.Record) uint64 {
 	}
 	last := &l.queue[len(l.queue)-1]
 	*last = append(*last, records...)
+	l.signal()
+	return l.appended
+}
+
+// signal asks for a commit.
+func (l *Log) signal() {
 	select {
 	case l.wake <- struct{}{}:
 	default: // already signalled
 	}
-	return l.appended
 }
 
 // Sync waits for the commit of record n. In an outage it returns an error that wraps [lease.ErrNotReady]. It confirms nothing
 // after the term, because a successor may have changed the state since.
 func (l *Log) Sync(ctx context.Context, n uint64) error {
+	var check uint64 // the commit that shows that an offered log is not taken
 	for joined := false; ; joined = true {
 		l.mu.Lock()
-		done, err, changed := n <= l.durable && time.Now().Before(l.heldUntil), cmp.Or(l.over, l.outage), l.changed
+		if l.offer.open && check == 0 {
+			check = l.offer.begun + 1
+			l.signal()
+		}
+		done := n <= l.durable && time.Now().Before(l.heldUntil) && check <= l.offer.confirmed
+		err, changed := cmp.Or(l.over, l.outage), l.changed
 		l.mu.Unlock()
 		if done {
 			return nil
@@ -250,6 +262,7 @@ func (l *Log) dequeue() (batch []lease.Record, more bool) {
 	case <-l.wake: // it was for the records in the queue
 	default:
 	}
+	l.writer.offered = l.offer.begin()
 	if len(l.queue) > 0 {
 		batch, l.queue[0] = l.queue[0], nil
 		l.queue = l.queue[1:]
@@ -278,12 +291,16 @@ func (l *Log) commit(ctx context.Context, batch []lease.Record) error {
 	}
 }
 
-// flush writes the staged batch. If the writer has reconnected after its term, it may have a successor that the engine has
-// forgotten. That one gets half a term to restore its fence.
+// flush writes the staged batch. If the writer has reconnected after its term or during an offer, it may have a successor that the
+// engine has forgotten. That one gets half a term to restore its fence.
 func (l *Log) flush(ctx context.Context) error {
 	w := l.writer
-	if err := w.flush(ctx); err != nil || w.connected.Before(l.heldUntil) {
+	connected := w.connected
+	if err := w.flush(ctx); err != nil {
 		return err
+	}
+	if w.connected.Before(l.heldUntil) && (!l.offer.open || w.connected.Equal(connected)) {
+		return nil
 	}
 	if !pause.For(ctx, time.Until(w.connected.Add(w.address.Term/2))) {
 		return ctx.Err()
@@ -303,7 +320,10 @@ func (l *Log) confirm(n int) {
 	if l.outage != nil {
 		l.writer.logger.Info("the engine confirms writes again")
 	}
-	l.update(func() { l.durable, l.outage, l.heldUntil = l.written, nil, heldUntil })
+	l.update(func() {
+		l.durable, l.outage, l.heldUntil = l.written, nil, heldUntil
+		l.offer.confirm(l.writer.offered)
+	})
 }
 
 func (l *Log) reportOutage(err error) {

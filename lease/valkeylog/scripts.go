@@ -7,22 +7,27 @@ const (
 	fieldFormat = "#format" // the version of the records' encoding
 )
 
-// prelude begins every script. The arguments are the caller's fence, its term in milliseconds and whether the engine evicts keys,
-// followed by the script's own. Each script returns a status and the engine's time, followed by its own results.
+// prelude begins every script. The arguments are the caller's fence, its term in milliseconds and its [session.mode], followed by
+// the script's own. Each script returns a status and the engine's time, followed by its own results.
 //
 // Scripts run on a full engine too, because only a holder's deletions make room there. [Log] stops the growth instead.
 const prelude = `#!lua flags=allow-oom
 local fenceKey, holderKey, logKey, draftKey, deadlineKey = unpack(KEYS)
-local fence, term, evicts = ARGV[1], ARGV[2], ARGV[3] == 'true'
+local fence, term, mode = ARGV[1], ARGV[2], ARGV[3]
 local now = redis.call('TIME')
 local millis = now[1] * 1000 + math.floor(now[2] / 1000)
 local stored = redis.call('GET', fenceKey) or ''
 local function epoch(f) return tonumber(string.match(f, '^%d+') or '0') end
 local function answer(status, ...) return {status, now[1] * 1000000 + now[2], ...} end
 local function setDeadline(at, subject) redis.call('SET', deadlineKey, string.format('%.0f %s', at, subject)) end
+local function release()
+  setDeadline(0, fence)
+  redis.call('SET', holderKey, 'released', 'PX', term)
+end
 local function hold()
+  if mode == 'offered' then return release() end
   setDeadline(millis + term, fence)
-  if evicts then redis.call('SET', holderKey, fence) else redis.call('SET', holderKey, fence, 'PX', term) end
+  if mode == 'evicts' then redis.call('SET', holderKey, fence) else redis.call('SET', holderKey, fence, 'PX', term) end
 end
 `
 
@@ -95,6 +100,5 @@ return answer('ok')`
 
 // releaseScript lets a successor take the log at once. The mark expires, because a replica that is behind might show it later.
 const releaseScript = guard + `
-setDeadline(0, fence)
-redis.call('SET', holderKey, 'released', 'PX', term)
+release()
 return answer('ok')`

@@ -24,6 +24,7 @@ type session struct {
 	address  *engine.Address
 	fence    string
 	eviction eviction
+	offered  bool // see Log.Offer
 
 	conn      *engine.Conn // nil after a failure
 	connected time.Time    // when conn first ran a script
@@ -69,12 +70,23 @@ func (s *session) eval(ctx context.Context, script string, args []string) (_ []v
 	}
 	answer, full, err := s.conn.Write(ctx, s.conn.B().Eval().Script(script).Numkeys(5).
 		Key(a.Key("fence"), a.Key("holder"), a.Key("log"), a.Key("draft"), a.Key("deadline")).
-		Arg(s.fence, strconv.FormatInt(a.Term.Milliseconds(), 10), strconv.FormatBool(s.eviction.enabled())).Arg(args...).Build())
+		Arg(s.fence, strconv.FormatInt(a.Term.Milliseconds(), 10), s.mode()).Arg(args...).Build())
 	if err != nil {
 		return nil, err
 	}
 	s.full = full
 	return answer.ToArray()
+}
+
+// mode tells the scripts how to hold the log: marked as released, by a key that the engine cannot evict, or by one that expires.
+func (s *session) mode() string {
+	switch {
+	case s.offered:
+		return "offered"
+	case s.eviction.enabled():
+		return "evicts"
+	}
+	return "expires"
 }
 
 // awaitReplicas waits until enough replicas have the writes of the script that has just succeeded.
