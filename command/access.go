@@ -16,11 +16,12 @@ import (
 
 // access defines which clients may use the API.
 type access struct {
-	tokens  func() []secret.Text // returns the current ones; nil if clients need none
-	clients func() []auth.Client // likewise; nil without --clients-file
-	anyHost bool                 // clients on other machines may do everything without a token
-	private bool                 // there is no token, and only this user may connect
-	files   []followedFile
+	tokens   func() []secret.Text // returns the current ones; nil if clients need none
+	clients  func() []auth.Client // likewise; nil without --clients-file
+	anyHost  bool                 // clients on other machines may do everything without a token
+	private  bool                 // there is no token, and only this user may connect
+	ownToken bool                 // only this process knows the token
+	files    []followedFile
 }
 
 // followedFile is a file whose last valid content stays in use.
@@ -42,7 +43,7 @@ func (a access) warnings() (warnings []string) {
 // withOwnToken returns the access with a token that only this process knows.
 func (a access) withOwnToken() access {
 	own := []secret.Text{secret.New(rand.Text())}
-	a.tokens = func() []secret.Text { return own }
+	a.tokens, a.ownToken = func() []secret.Text { return own }, true
 	return a
 }
 

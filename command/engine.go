@@ -19,11 +19,14 @@ type LeaseStandby interface {
 	// Run prepares for Open until ctx ends, without taking the log. A replica calls it once; a standalone server does not.
 	Run(ctx context.Context)
 	// Open waits until the process holds the log or ctx ends; any other error ends the process. The server calls it once, or once
-	// for each term.
+	// each time that it becomes the leader.
 	Open(ctx context.Context) (LeaseLog, error)
 }
 
 // LeaseLog is a log that one process at a time holds. Its methods may be called concurrently.
+//
+// A leader goes on granting leases during an outage of the API server only if its log also has the method Offer of
+// [github.com/proxyfleet/fleet/lease/valkeylog.Log].
 type LeaseLog interface {
 	lease.RemoteLog
 	// Failed is closed when the process has lost the log. The process then ends, unless its term is over anyway.
@@ -33,6 +36,9 @@ type LeaseLog interface {
 	// Close lets another process take the log. The server logs its error.
 	Close() error
 }
+
+// offerer is a [LeaseLog] that a successor can take while its holder still uses it.
+type offerer interface{ Offer() (withdraw func()) }
 
 var errAwaitingLog = errors.New("waiting for the lease log; the log of the server has the reason")
 

@@ -49,9 +49,7 @@ func (r *replica) takeHandover(ctx context.Context) (log *handover.Log, received
 // handOverLeases leaves the records of a term that has ended for the next leader, if the process is shutting down. A replica
 // that has lost the election must end its term before the next one begins, so it keeps them and does not wait for the API server.
 func (r *replica) handOverLeases(ctx context.Context, log *handover.Log, open int) {
-	select {
-	case <-r.ending:
-	default:
+	if !closed(r.ending) {
 		r.kept, _ = log.Seal(math.MaxInt)
 		r.log.Warn("the term has ended: its leases and cooldowns are lost unless this replica leads again", "leases", open)
 		return

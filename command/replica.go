@@ -22,13 +22,15 @@ import (
 )
 
 // replica is one server of a fleet whose records are objects of a cluster. Every replica follows the records and answers requests
-// about them. The leader runs a new service for each term, and the others forward to it what only the service can answer.
+// about them. The leader runs a service, and the others forward to it what only the service can answer.
 type replica struct {
 	*process
 	cluster  clustermode.Cluster
-	follower http.Handler                 // the API outside of a term
-	current  atomic.Pointer[http.Handler] // follower, or the API of the term's service
-	kept     []byte                       // the sealed lease log of a term that was lost, until the next one
+	peers    http.RoundTripper            // to the other replicas
+	follower http.Handler                 // the API without a service
+	current  atomic.Pointer[http.Handler] // follower, or the API of the service
+	notice   atomic.Pointer[notice]       // the last one from a successor
+	kept     []byte                       // the sealed lease log of the last tenure, until the next one
 }
 
 func openReplica(ctx context.Context, o runOptions, log *slog.Logger) (*replica, error) {
@@ -77,7 +79,7 @@ func (o *runOptions) loadConfiguration(log *slog.Logger) (*manifest.Configuratio
 		log.Warn("a file has a likely mistake", "problem", warning.Error())
 	}
 	c := configuration(set)
-	// These providers only validate their configuration. Each term opens its own, with the final identity.
+	// These providers only validate their configuration. Each service opens its own, with the final identity.
 	_, err = openProviders(c, o.program.Providers, provider.Environment{Fleet: cmp.Or(c.FleetID, notKnown)})
 	return c, err
 }
@@ -88,10 +90,11 @@ func (r *replica) join(ctx context.Context) (err error) {
 		return err
 	}
 	api := r.apiConfig()
-	api.Leader, api.Transport = r.leaderURL, r.apiServer.Peers()
+	r.peers = r.apiServer.Peers()
+	api.Leader, api.Transport = r.leaderURL, r.peers
 	r.follower, err = discovery.New(api)
 	r.setHandler(r.follower)
-	return err
+	return errors.Join(err, r.metrics.ReadElection(r.leaderless))
 }
 
 // describe returns what the cluster mode needs to know of the replica.
@@ -118,23 +121,48 @@ func (r *replica) apiConfig() discovery.Config {
 	api.Proxies, api.Name, api.Peers = r.cluster.Store, r.cluster.Fleet, r.cluster.Peers
 	api.Ready = func(context.Context) error { return cmp.Or(r.cluster.Store.Ready(), r.engine.ready()) }
 	api.Backup = func(io.Writer) error { return discovery.NotOffered(noBackup) }
+	api.Warnings = r.warnings
 	return api
 }
 
-// leaderURL returns the URL of the leader's API, or "" if no other replica is known to lead.
-func (r *replica) leaderURL() string {
+// leaderless reports whether the replica knows of no leader whose term lasts.
+func (r *replica) leaderless() bool {
 	address, self := r.cluster.Elector.Leader()
+	return address == "" && !self
+}
+
+// warnings adds a lapsed term to those of the process. A Lease that is free is about to be taken, and no problem.
+func (r *replica) warnings() []string {
+	warnings := r.process.warnings()
+	if _, tenure, _ := r.cluster.Elector.LastLeader(); tenure != "" && r.leaderless() {
+		warnings = append(warnings, "The leader's term has ended, and no successor is known: proxies are not created, repaired or deleted. Check the Kubernetes API server.")
+	}
+	return warnings
+}
+
+// leaderURL returns the URL of the last leader's API, or "" if that is this replica or none is known. A leader whose term has ended
+// may still grant leases.
+func (r *replica) leaderURL() string {
+	address, self := r.lastLeader()
 	if self || address == "" {
 		return ""
 	}
+	return r.peerURL(address)
+}
+
+func (r *replica) peerURL(address string) string {
 	scheme, _, _ := strings.Cut(r.apiServer.URL(), "://")
 	return scheme + "://" + address
 }
 
 func (r *replica) setHandler(api http.Handler) { r.current.Store(&api) }
 
-// ServeHTTP answers as the leader during a term, and otherwise as a follower.
+// ServeHTTP answers as the leader while there is a service, and otherwise as a follower.
 func (r *replica) ServeHTTP(w http.ResponseWriter, req *http.Request) {
+	if r.receiveNotice(req) {
+		w.WriteHeader(http.StatusNoContent)
+		return
+	}
 	(*r.current.Load()).ServeHTTP(w, req)
 }
 
@@ -145,7 +173,7 @@ func (r *replica) run(ctx context.Context) error {
 	return r.serve(ctx, r, r.campaign)
 }
 
-// campaign runs the store, and takes part in elections once the store has read the records. The store stops after the last term.
+// campaign runs the store, and takes part in elections once the store has read the records. The store stops after the service.
 func (r *replica) campaign(ctx context.Context) error {
 	if r.engine != nil {
 		defer inBackground(ctx, r.engine.standby.Run)()
@@ -157,7 +185,7 @@ func (r *replica) campaign(ctx context.Context) error {
 	switch {
 	case err == nil:
 		r.log.Info("the cluster's proxies are known")
-		err = r.cluster.Elector.Run(ctx, r.lead)
+		err = r.elect(ctx)
 	case ctx.Err() != nil:
 		err = nil
 	}

@@ -34,7 +34,9 @@ type fakeElector struct {
 	leads       atomic.Bool
 	terms       atomic.Int32
 	resumes     atomic.Bool
-	other       string // who leads else
+	other       string      // who leads else
+	cutOff      atomic.Bool // it learns of no successor
+	predecessor string
 }
 
 func newFakeElector() *fakeElector {
@@ -68,8 +70,12 @@ func (f *fakeElector) Run(ctx context.Context, lead func(context.Context) error)
 }
 
 func (f *fakeElector) Leader() (string, bool) { return f.other, f.leads.Load() }
-func (f *fakeElector) Resumes() bool          { return f.resumes.Load() }
-func (f *fakeElector) Succeeds() bool         { return f.terms.Load() > 1 }
+func (f *fakeElector) LastLeader() (address, tenure string, self bool) {
+	return f.other, "first", f.cutOff.Load() || f.other != "" && f.leads.Load()
+}
+func (f *fakeElector) Predecessor() (address, tenure string) { return f.predecessor, "first" }
+func (f *fakeElector) Resumes() bool                         { return f.resumes.Load() }
+func (f *fakeElector) Succeeds() bool                        { return f.terms.Load() > 1 }
 
 // inMemory is a store of objects that are in no cluster.
 type inMemory struct {
@@ -519,6 +525,7 @@ func (forbiddenHandover) AmendNote(context.Context, func(string) (string, error)
 // The leases of a term are in memory, so its byte limits must depend on the Secret.
 func TestByteLimitsOfATermNeedTheSecret(t *testing.T) {
 	r := newReplica(t, &manifest.Configuration{ByteLimits: []manifest.ByteLimit{{Bytes: 1e9, Per: "day"}}}, nil)
-	defer inBackground(t.Context(), func(ctx context.Context) { _ = r.lead(ctx) })()
+	defer inBackground(t.Context(), func(ctx context.Context) { _ = r.elect(ctx) })()
+	r.elector.elect <- struct{}{}
 	poll.Until(t, "the limit is closed", func() bool { return r.logs("the counts of byte limits cannot be stored") })
 }

@@ -7,42 +7,120 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/pause"
-	"github.com/proxyfleet/fleet/lease"
-	"github.com/proxyfleet/fleet/manifest"
-	"github.com/proxyfleet/fleet/service"
 )
 
 const (
 	// pruneTimeout bounds the removal of outdated check results.
 	pruneTimeout = 30 * time.Second
-	// healthRefresh is how often the time of a probe is written to an unchanged status. Its age shows whether a fleet runs.
-	healthRefresh = 10 * time.Minute
-	// readyPoll is how often a new term asks whether its fleet has read the records.
-	readyPoll = 200 * time.Millisecond
+	// successorPoll is how often a replica that serves without a term checks whether it has a successor.
+	successorPoll = 100 * time.Millisecond
 )
 
-// term is the time for which a replica leads. Its service ends with it.
-type term struct {
+// terms runs the terms of a replica, and its service in the gaps between them. One goroutine at a time uses it: that of the
+// election, or that of a gap.
+type terms struct {
 	replica *replica
-	service *service.Service
-	ending  chan struct{} // closed to end the requests that wait for the service
+	tenure  *tenure // nil while the replica follows
+	endGap  func()  // stops the goroutine of the last gap, and waits for it
+	failure error   // of the service in a gap
+	resign  func()  // ends the election
 }
 
-// lead runs one term, until ctx ends or the lease log is lost.
-func (r *replica) lead(ctx context.Context) error {
-	t := &term{replica: r, ending: make(chan struct{})}
-	if r.engine == nil {
-		log := r.receiveLeases(ctx)
-		defer func() { r.handOverLeases(ctx, log, t.openLeases()) }()
-		return t.runOver(ctx, log)
+// elect takes part in the election until ctx ends or the service fails.
+func (r *replica) elect(ctx context.Context) error {
+	ctx, resign := context.WithCancel(ctx)
+	defer resign()
+	ts := &terms{replica: r, endGap: func() {}, resign: resign}
+	err := r.cluster.Elector.Run(ctx, ts.lead)
+	ts.endGap()
+	return errors.Join(err, ts.failure, ts.endTenure())
+}
+
+// lead runs one term, until ctx ends or the service stops. The service outlasts the term, paused, if no successor is known.
+func (ts *terms) lead(ctx context.Context) error {
+	r := ts.replica
+	if ts.endGap(); !r.cluster.Elector.Resumes() {
+		ts.failure = errors.Join(ts.failure, ts.endTenure())
 	}
-	return r.engine.hold(ctx, func(log LeaseLog) error {
-		err := t.runOver(ctx, log)
-		if ctx.Err() != nil && errors.Is(err, log.Err()) {
-			return nil // the next leader has taken the log
+	switch {
+	case ts.failure != nil:
+		ts.resign()
+		return nil
+	case ts.tenure == nil:
+		ts.tenure = beginTenure(ctx, r)
+	default:
+		ts.tenure.resume(ctx)
+	}
+	stopChores := inBackground(ctx, r.doChores)
+	defer stopChores()
+	select {
+	case <-ts.tenure.done:
+	case <-ctx.Done():
+		if !closed(r.ending) && !r.succeeded() && ts.tenure.canPause() {
+			return ts.beginGap(ctx)
 		}
+	}
+	return ts.endTenure()
+}
+
+// beginGap pauses the service after a term. Changes that do not stop in time end the process, so that they never run beside
+// those of a successor.
+func (ts *terms) beginGap(term context.Context) error {
+	t := ts.tenure
+	if err := runWithShutdownTimeout(term, ts.replica.options.shutdownTimeout, t.pause); err != nil {
+		ts.tenure = nil // waiting for it again would delay the exit
+		t.cancel()
 		return err
-	})
+	}
+	ts.replica.log.Warn("the Lease could not be renewed: probes and leases go on until a successor is known, and nothing is changed")
+	ts.endGap = inBackground(context.WithoutCancel(term), ts.awaitSuccessor)
+	return nil
+}
+
+// awaitSuccessor ends the tenure when the replica learns of a successor or the service stops, unless ctx ends first.
+func (ts *terms) awaitSuccessor(ctx context.Context) {
+	for !ts.replica.succeeded() && !closed(ts.tenure.done) {
+		if !pause.For(ctx, successorPoll) {
+			return
+		}
+	}
+	if ts.failure = ts.endTenure(); ts.failure != nil {
+		ts.resign()
+	}
+	ts.replica.log.Info("this replica has stopped granting leases")
+}
+
+// endTenure stops the service, if there is one, and returns its error.
+func (ts *terms) endTenure() error {
+	t := ts.tenure
+	if ts.tenure = nil; t == nil {
+		return nil
+	}
+	t.cancel()
+	<-t.done
+	return t.err
+}
+
+// doChores does the work of a term that is not the service's, until ctx ends.
+func (r *replica) doChores(ctx context.Context) {
+	var chores sync.WaitGroup
+	chores.Go(func() { r.tellPredecessor(ctx) })
+	chores.Go(func() { r.pruneChecks(ctx) })
+	r.cluster.Store.Repair(ctx)
+	chores.Wait()
+}
+
+// pruneChecks removes the results of providers that are no longer checked.
+func (r *replica) pruneChecks(ctx context.Context) {
+	checks := r.cluster.Checks
+	if checks == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, pruneTimeout)
+	defer cancel()
+	if err := checks.Prune(ctx); err != nil && ctx.Err() == nil {
+		r.log.Warn("outdated results of provider checks could not be removed", "err", err)
+	}
 }
 
 // inBackground calls run in a goroutine. stop ends its context and waits for it.
@@ -56,90 +134,11 @@ func inBackground(ctx context.Context, run func(context.Context)) (stop func()) 
 	}
 }
 
-// runOver runs a service over a lease log. A service that does not stop in time ends the process, so that it never runs beside
-// that of the next term.
-func (t *term) runOver(ctx context.Context, log lease.Log) (err error) {
-	c := t.serviceConfig()
-	c.Lease.Log = log
-	if t.service, err = service.New(c); err != nil {
-		return err
-	}
-	defer func() { t.replica.configuration = t.service.Configuration() }() // the next term begins with the latest targets
-	return runWithShutdownTimeout(ctx, t.replica.options.shutdownTimeout, t.run)
-}
-
-func (t *term) serviceConfig() service.Config {
-	c, cluster := t.replica.serviceConfig(&manifest.Set{Configuration: t.replica.configuration}), t.replica.cluster
-	c.Fleet, c.Store, c.Checks.Sink = cluster.Fleet, cluster.Store, cluster.Checks
-	c.Kubeconfig = cluster.Kubeconfig
-	c.Pools, c.ProxySources = cluster.Pools, cluster.ProxySources
-	if t.replica.engine == nil { // the leases are in memory, which a kill loses
-		c.ByteCounts = cluster.Handover
-	}
-	c.Health.RefreshInterval = healthRefresh
-	c.API = t.replica.apiConfig()
-	c.API.Ending = t.ending
-	c.GC.AllowRestricted = cluster.AllowRestrictedGC
-	if cluster.Store.Restricted() && !cluster.AllowRestrictedGC {
-		c.GC.OffReason = "--namespace shows the proxies of one namespace, and instances of the others would count as orphans; " +
-			"set --gc-allow-namespaced if no other process keeps proxies under this fleet ID"
-	}
-	return c
-}
-
-// run runs the service, and closes it when all goroutines of the term have ended.
-func (t *term) run(ctx context.Context) error {
-	ctx, stop := context.WithCancel(ctx)
-	var parts sync.WaitGroup
-	parts.Go(func() { t.publish(ctx) })
-	parts.Go(func() { t.pruneChecks(ctx) })
-	parts.Go(func() { t.replica.cluster.Store.Repair(ctx) })
-	err := t.service.Run(ctx)
-	stop()
-	parts.Wait()
-	return errors.Join(err, t.service.Close())
-}
-
-// publish routes requests to the service, from when it has read the records until the term ends. In a shutdown it ends the
-// waiting requests at once, and the service answers the others until they have drained.
-func (t *term) publish(ctx context.Context) {
-	defer close(t.ending)
-	for t.service.Fleet().Ready(ctx) != nil {
-		if !pause.For(ctx, readyPoll) {
-			return
-		}
-	}
-	r := t.replica
-	r.setHandler(t.service.Handler())
-	r.gatewayStore.lead(t.service)
-	defer r.gatewayStore.follow()
-	r.log.Info("leases are granted")
+func closed(c <-chan struct{}) bool {
 	select {
-	case <-r.ending:
-	case <-ctx.Done():
-		r.setHandler(r.follower)
+	case <-c:
+		return true
+	default:
+		return false
 	}
-}
-
-// pruneChecks removes the results of providers that are no longer checked.
-func (t *term) pruneChecks(ctx context.Context) {
-	checks := t.replica.cluster.Checks
-	if checks == nil {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, pruneTimeout)
-	defer cancel()
-	if err := checks.Prune(ctx); err != nil && ctx.Err() == nil {
-		t.replica.log.Warn("outdated results of provider checks could not be removed", "err", err)
-	}
-}
-
-func (t *term) openLeases() (open int) {
-	if t.service == nil {
-		return 0
-	}
-	for _, n := range t.service.Fleet().Leases().Counts() {
-		open += n
-	}
-	return open
 }

@@ -84,7 +84,8 @@ func TestLeaderWarnsOfEditsThatItDoesNotApply(t *testing.T) {
 		}
 		r := newReplicaWith(t, o, access{}, &manifest.Configuration{}, nil)
 		r.configuration.FleetID, r.cluster.Fleet = "home", "home"
-		defer inBackground(t.Context(), func(ctx context.Context) { _ = r.lead(ctx) })()
+		defer inBackground(t.Context(), func(ctx context.Context) { _ = r.elect(ctx) })()
+		r.elector.elect <- struct{}{}
 		for _, step := range [][2]string{
 			{"targets: [{name: a.example}]", `{"warnings":[]}`},
 			{"tragets: []", "is not applied; the log"},

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"strings"
 	"sync"
 	"time"
 
@@ -70,6 +69,8 @@ func (c ElectorConfig) withDefaults() ElectorConfig {
 // renewal, and the leader counts a shorter time from before it requested it. If another replica holds the Lease anyway, because
 // it was deleted or this replica was paused, the term ends as soon as the elector reads that.
 //
+// After an outage of the API server that has ended a term, the other replicas leave the Lease to its last holder for one RetryPeriod.
+//
 // It speaks the protocol of client-go's package leaderelection, which TestElectorBesideClientGo checks. A wrapper would have to replace
 // most of that package, which also imports the client of every API group. In v0.37:
 //
@@ -122,11 +123,16 @@ func (e *Elector) Run(ctx context.Context, lead func(context.Context) error) err
 			wait /= 2
 			e.publishKey(ctx)
 		case err == nil:
-			err = e.term(ctx, deadline, lead)
-			e.release(ctx)
-			if err != nil {
+			lost, err := e.term(ctx, deadline, lead)
+			if lost && err == nil && ctx.Err() == nil {
+				wait /= 4 // and no release: the replica may get the Lease back with no leader in between
+				continue
+			}
+			if e.release(ctx); err != nil {
 				return err
 			}
+		case e.lock.last().holder() == e.lock.identity:
+			wait /= 4 // to be first when the API server is back
 		}
 	}
 	return nil
@@ -147,10 +153,10 @@ func (e *Elector) claim(ctx context.Context) (deadline time.Time, err error) {
 // lostRace reports whether another replica wrote the Lease first.
 func lostRace(err error) bool { return apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) }
 
-// term calls lead, and renews the Lease until lead returns, even after ctx has ended.
-func (e *Elector) term(ctx context.Context, deadline time.Time, lead func(context.Context) error) error {
+// term calls lead, and renews the Lease until lead returns, even after ctx has ended. It reports whether a renewal has failed.
+func (e *Elector) term(ctx context.Context, deadline time.Time, lead func(context.Context) error) (lost bool, err error) {
 	if ctx.Err() != nil || time.Now().After(deadline) {
-		return nil
+		return false, nil
 	}
 	var renewals sync.WaitGroup
 	defer renewals.Wait()
@@ -169,7 +175,8 @@ func (e *Elector) term(ctx context.Context, deadline time.Time, lead func(contex
 	e.mu.Unlock()
 	e.cfg.Logger.InfoContext(ctx, "this replica leads", "identity", e.lock.identity)
 	defer e.cfg.Logger.InfoContext(ctx, "this replica leads no more", "identity", e.lock.identity)
-	return lead(ctx)
+	err = lead(ctx)
+	return held.Err() != nil, err
 }
 
 // renew renews the Lease until ctx ends. It calls lose when a deadline passes or another replica holds the Lease.
@@ -214,7 +221,25 @@ func (e *Elector) Leader() (address string, self bool) {
 	if self = holder == e.lock.identity; !seen.held() || self && !e.leading() {
 		return "", false
 	}
-	return holder[:max(0, strings.LastIndex(holder, "_"))], self
+	return seen.address(), self
+}
+
+// LastLeader returns the holder of the Lease as this replica last saw it, even if the Lease has expired since. While the API server
+// is unreachable, that replica may still grant leases.
+//
+// The tenure is an opaque text that is the same on all replicas, and changes with the holder. It is empty if the Lease is free.
+func (e *Elector) LastLeader() (address, tenure string, self bool) {
+	seen := e.lock.last()
+	return seen.address(), seen.tenure(), seen.holder() == e.lock.identity
+}
+
+// Predecessor returns, during a term, the other replica that this one took the Lease from, as LastLeader did. That one may not know
+// of its successor. The tenure is empty if there is none, or if it released the Lease.
+func (e *Elector) Predecessor() (address, tenure string) {
+	if former := e.lock.previous(); former.holder() != e.lock.identity {
+		return former.address(), former.tenure()
+	}
+	return "", ""
 }
 
 // leading reports whether a term lasts. The caller holds e.mu.

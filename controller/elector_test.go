@@ -184,6 +184,10 @@ func isCutOff(t *testing.T, cut, mend func(*link)) {
 	}
 	knows(t, cutOff, "", false)
 	knows(t, other, "10.0.0.2:8090", true)
+	_, own, self := cutOff.LastLeader()
+	if address, tenure := other.Predecessor(); !self || address != "10.0.0.1:8090" || tenure != own {
+		t.Errorf("the predecessor is %q in %q; it knows of the tenure %q (its own: %v)", address, tenure, own, self)
+	}
 
 	mend(way)
 	knows(t, cutOff, "10.0.0.2:8090", false)
@@ -296,6 +300,38 @@ func TestElectorWorksOn(t *testing.T) {
 	if err != nil || *lease.Spec.HolderIdentity != c.lock.identity {
 		t.Errorf("the Lease is held by %q, %v", *lease.Spec.HolderIdentity, err)
 	}
+}
+
+// In an outage of the API server the replicas keep the address of the last leader. Afterwards that one can renew its expired Lease,
+// although another replica asks first.
+func TestLastLeaderOutlastsOutage(t *testing.T) {
+	cfg := short(restOf(t, sharedCluster(t).Kubeconfig()), newLease(t), "a:1")
+	cfg.LeaseDuration, cfg.RenewDeadline, cfg.RetryPeriod = 3*time.Hour, 2*time.Hour, time.Hour
+	leader, leaderErr := NewElector(cfg)
+	cfg.Address = "b:1"
+	other, err := NewElector(cfg)
+	if err := errors.Join(leaderErr, err, leader.lock.claim(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	claim := func(want error) {
+		t.Helper()
+		if err := other.lock.claim(t.Context()); !errors.Is(err, want) {
+			t.Fatalf("the other replica's claim returns %v, want %v", err, want)
+		}
+	}
+	pass := func(d time.Duration) {
+		seen := &other.lock.seen
+		seen.read, seen.renewed = seen.read.Add(-d), seen.renewed.Add(-d)
+	}
+	claim(errHeld)
+	pass(4 * time.Hour)
+	current, _ := other.Leader()
+	if last, _, self := other.LastLeader(); current != "" || last != "a:1" || self {
+		t.Errorf("in the outage the leader is %q, and the last one %q (itself: %v)", current, last, self)
+	}
+	claim(errHeld)
+	pass(cfg.RetryPeriod + time.Minute)
+	claim(nil)
 }
 
 // A term comes after an earlier one also where no other replica led in between.

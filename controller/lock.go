@@ -24,31 +24,47 @@ import (
 var errHeld = errors.New("another replica holds the Lease")
 
 // lock reads and writes the Lease of an election, by the protocol of client-go's leaderelection, which earlier releases use.
-// Every write names the version that was read, so of two competing replicas only one succeeds. Only last may be called
-// concurrently.
+// Every write names the version that was read, so of two competing replicas only one succeeds. Only last and previous may be
+// called concurrently.
 type lock struct {
 	leases, reviews rest.Interface
 	namespace, name string
 	identity        string
 	duration        time.Duration
-	owned           types.UID // of the Lease that setOwner is done with
+	outage, grace   time.Duration // after an outage of that length, the holder has this time to renew
+	owned           types.UID     // of the Lease that setOwner is done with
 
-	mu   sync.Mutex
-	seen observation
+	mu     sync.Mutex
+	seen   observation
+	former observation // the last one with another tenure than seen
 }
 
 // observation is a Lease as the API server returned it. It is not modified.
 type observation struct {
 	*coordinationv1.Lease
 	renewed time.Time // when this replica first saw the renewal, by its own clock
+	read    time.Time
 }
 
 func (o observation) holder() string { return ptr.Deref(o.Spec.HolderIdentity, "") }
 
-// held reports whether the Lease has a holder and has not expired.
-func (o observation) held() bool {
-	return o.holder() != "" && time.Since(o.renewed) <= time.Duration(ptr.Deref(o.Spec.LeaseDurationSeconds, 0))*time.Second
+// address returns that of the holder.
+func (o observation) address() string { return o.holder()[:max(0, strings.LastIndex(o.holder(), "_"))] }
+
+// tenure identifies the time for which the holder has the Lease. It is empty if there is no holder.
+func (o observation) tenure() string {
+	if o.holder() == "" {
+		return ""
+	}
+	return fmt.Sprintf("%s %s %d", o.UID, o.holder(), ptr.Deref(o.Spec.LeaseTransitions, 0))
 }
+
+func (o observation) duration() time.Duration {
+	return time.Duration(ptr.Deref(o.Spec.LeaseDurationSeconds, 0)) * time.Second
+}
+
+// held reports whether the Lease has a holder and has not expired.
+func (o observation) held() bool { return o.holder() != "" && time.Since(o.renewed) <= o.duration() }
 
 // follows reports whether the Lease had no other holder between two observations with the same one. Taking a released Lease back
 // is one transition, and taking it from another replica at least two.
@@ -67,8 +83,9 @@ func newLock(cfg ElectorConfig) (*lock, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &lock{namespace: cfg.Namespace, name: cfg.Name, duration: cfg.LeaseDuration,
+	l := &lock{namespace: cfg.Namespace, name: cfg.Name, duration: cfg.LeaseDuration, outage: cfg.RenewDeadline, grace: cfg.RetryPeriod,
 		identity: cfg.Address + "_" + strings.ToLower(rand.Text()), seen: observation{Lease: &coordinationv1.Lease{}}}
+	l.former = l.seen
 	if l.leases, err = restClient(c, client, coordinationv1.SchemeGroupVersion, coordinationv1.AddToScheme); err != nil {
 		return nil, err
 	}
@@ -81,6 +98,13 @@ func (l *lock) last() observation {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.seen
+}
+
+// previous returns the last observation from before the present holder.
+func (l *lock) previous() observation {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.former
 }
 
 // claim acquires or renews the Lease, or returns errHeld. An acquisition ignores the end of ctx, so that the caller learns
@@ -173,8 +197,15 @@ func (l *lock) send(ctx context.Context, r *rest.Request) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if now.renewed = l.seen.renewed; now.holder() != l.seen.holder() || !now.Spec.RenewTime.Equal(l.seen.Spec.RenewTime) {
-		now.renewed = time.Now()
+	now.read, now.renewed = time.Now(), l.seen.renewed
+	switch graced := now.read.Add(l.grace - now.duration()); {
+	case now.holder() != l.seen.holder() || !now.Spec.RenewTime.Equal(l.seen.Spec.RenewTime):
+		now.renewed = now.read
+	case now.read.Sub(l.seen.read) > l.outage && graced.After(now.renewed):
+		now.renewed = graced // the holder could not renew either, and may still have the leases of crawlers
+	}
+	if now.tenure() != l.seen.tenure() {
+		l.former = l.seen
 	}
 	l.seen = now
 	return nil

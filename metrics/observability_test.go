@@ -199,7 +199,8 @@ func families(text string) [][3]string {
 func fullScrape(t *testing.T) string {
 	m := newMetrics(t, metrics.Config{Providers: []string{"cloud"}})
 	read(t, m, sources())
-	if err := errors.Join(m.ReadDocuments(func() bool { return false }), m.ReadLeaseLog(func() error { return nil })); err != nil {
+	never := func() bool { return false }
+	if err := errors.Join(m.ReadDocuments(never), m.ReadElection(never), m.ReadLeaseLog(func() error { return nil })); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := m.NewGateway(); err != nil {

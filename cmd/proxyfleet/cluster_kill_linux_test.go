@@ -265,6 +265,13 @@ func (m *clusterWorld) away(gone *replica, back func(*replica), hit string) stri
 		return ""
 	}
 	m.succeeded(gone)
+	if !gone.dying.Load() {
+		poll.Until(m.t, "a leader without an API server has learned of its successor", func() bool {
+			log := gone.log.String()
+			return strings.LastIndex(log, `"msg":"the term has ended`) > strings.LastIndex(log, `"msg":"leases are granted"`)
+		})
+		m.leases(gone)
+	}
 	for range m.random.IntN(4) {
 		m.disturb()
 	}

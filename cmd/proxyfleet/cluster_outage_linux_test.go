@@ -65,7 +65,7 @@ func (m *clusterWorld) same(ids []int64, made int, while string) {
 // lines counts the lines of a log.
 func (j *journal) lines() int { return strings.Count(j.String(), "\n") }
 
-// withoutAPI stops the API server for 25 seconds: many sweeps, and more than a term.
+// withoutAPI stops the API server for 25 seconds: many sweeps, and more than a term. Both replicas grant leases meanwhile.
 func (m *clusterWorld) withoutAPI() {
 	const long = 25 * time.Second
 	leader, follower := m.leader()
@@ -77,16 +77,12 @@ func (m *clusterWorld) withoutAPI() {
 	m.leases(follower) // by then it knows who leads
 	stopped := time.Now()
 	m.cluster.StopAPI()
-	ctx, cancel := context.WithTimeout(m.t.Context(), long)
-	defer cancel()
-	// The leader goes on for what is left of its term, which a slow machine may use up.
-	if _, err := follower.client.Acquire(ctx, lease.Request{TTL: time.Second}); err != nil && !leader.endedTermAfter(stopped.Add(2*time.Second)) {
-		m.t.Errorf("at the start of the outage: %v", err)
-	}
+	held := follower.grants(lease.Request{TTL: 10 * time.Minute})
 	poll.Until(m.t, "the term has ended in a long outage", func() bool { return time.Since(stopped) > long && !leader.leads() })
 	for _, r := range []*replica{leader, follower} {
-		if err := m.refused(r); err != nil {
-			m.t.Errorf("without a leader: %v", err)
+		m.leases(r)
+		if got := r.metric("proxyfleet_leader_missing"); got != "1" {
+			m.t.Errorf("without a leader, proxyfleet_leader_missing is %q", got)
 		}
 		asked, said := r.way.Tries()-tries[r], r.log.lines()-lines[r]
 		seconds := int(time.Since(stopped).Seconds())
@@ -100,29 +96,14 @@ func (m *clusterWorld) withoutAPI() {
 		m.t.Fatal(err)
 	}
 	begun := time.Now()
+	next, _ := m.leader()
+	m.t.Logf("a leader %v after it is back; the same: %v", time.Since(begun).Round(100*time.Millisecond), next == leader)
+	if _, err := follower.client.Renew(m.t.Context(), held.ID, time.Second); next == leader && err != nil {
+		m.t.Errorf("the leader was elected again, and has lost a lease: %v", err)
+	}
 	m.leases(leader)
 	m.leases(follower)
-	m.t.Logf("leases %v after it is back", time.Since(begun).Round(100*time.Millisecond))
 	m.audited(before, made, "after an outage")
-}
-
-// endedTermAfter reports whether the replica's last term has ended, and lasted until a time.
-func (r *replica) endedTermAfter(t time.Time) bool {
-	ended, err := time.Parse(time.RFC3339, r.log.find("this replica leads no more", "time"))
-	return err == nil && ended.After(t)
-}
-
-// refused checks that a replica refuses leases with Retry-After.
-func (m *clusterWorld) refused(r *replica) error {
-	answer, err := http.Post(r.url+"/v1/leases", "application/json", strings.NewReader(`{"target": "example.com"}`))
-	if err != nil {
-		return err
-	}
-	defer answer.Body.Close()
-	if answer.StatusCode != http.StatusServiceUnavailable || answer.Header.Get("Retry-After") == "" {
-		return fmt.Errorf("%s, Retry-After %q", answer.Status, answer.Header.Get("Retry-After"))
-	}
-	return nil
 }
 
 // awaitSweeps waits until n further sweeps are finished. It counts those of both replicas, because a term can still end just

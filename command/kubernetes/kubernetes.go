@@ -84,3 +84,5 @@ func (soleLeader) Run(ctx context.Context, lead func(context.Context) error) err
 func (soleLeader) Leader() (address string, self bool)                             { return "", true }
 func (soleLeader) Resumes() bool                                                   { return false }
 func (soleLeader) Succeeds() bool                                                  { return false }
+func (soleLeader) LastLeader() (address, tenure string, self bool)                 { return "", "", true }
+func (soleLeader) Predecessor() (address, tenure string)                           { return "", "" }

@@ -415,6 +415,19 @@ tests:
             exp_annotations:
               summary: 'a grants no leases'
               description: 'It cannot open or write its lease log in Valkey or Redis. The log has the reason.'
+  - name: 'NoLeader: a failover, then an outage of the API server'
+    interval: 1m
+    input_series:
+      - {series: 'proxyfleet_leader_missing{job="proxyfleet", instance="a"}', values: '0 1 0 1x5'}
+    alert_rule_test:
+      - {eval_time: 1m, alertname: NoLeader, exp_alerts: []}
+      - eval_time: 6m
+        alertname: NoLeader
+        exp_alerts:
+          - exp_labels: {job: proxyfleet, instance: a, severity: critical}
+            exp_annotations:
+              summary: 'The replica a knows of no leader'
+              description: 'No proxy is created, repaired or deleted. The last leader grants leases for as long as it runs. Check the Kubernetes API server, and the log.'
   - name: 'SourceFailing: one of two vendors is down'
     interval: 1m
     input_series:

@@ -205,6 +205,15 @@ spec:
             summary: "{{ $labels.instance }} grants no leases"
             description: "It cannot open or write its lease log in Valkey or Redis. The log has the reason."
 
+        - alert: NoLeader
+          expr: proxyfleet_leader_missing == 1
+          for: 2m
+          labels:
+            severity: critical
+          annotations:
+            summary: "The replica {{ $labels.instance }} knows of no leader"
+            description: "No proxy is created, repaired or deleted. The last leader grants leases for as long as it runs. Check the Kubernetes API server, and the log."
+
         - alert: SourceFailing
           expr: proxyfleet_source_failing == 1
           for: 30m

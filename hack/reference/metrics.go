@@ -54,7 +54,8 @@ func sample(registry *prometheus.Registry) error {
 	m.Swept(name, "ok", 0)
 	m.Requested(name, 200, 0)
 	_, err = m.NewGateway()
-	return errors.Join(err, m.ReadDocuments(func() bool { return false }), m.ReadLeaseLog(func() error { return nil }), m.Read(metrics.Sources{
+	never := func() bool { return false }
+	return errors.Join(err, m.ReadDocuments(never), m.ReadElection(never), m.ReadLeaseLog(func() error { return nil }), m.Read(metrics.Sources{
 		Proxies:    func(context.Context) ([]*proxy.Proxy, error) { return nil, nil },
 		Leases:     func() map[string]int { return nil },
 		Cooldowns:  func() int { return 0 },

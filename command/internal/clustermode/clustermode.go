@@ -94,6 +94,11 @@ type Elector interface {
 	Succeeds() bool
 	// Resumes reports, during a term, whether the last leader was this replica. It reports false if that is uncertain.
 	Resumes() bool
+	// LastLeader returns the replica that was last seen to lead, even if its term has ended since. The tenure identifies its
+	// consecutive terms on all replicas, and is known only to those that take part in the election.
+	LastLeader() (address, tenure string, self bool)
+	// Predecessor returns, during a term, the earlier leader if that did not resign. Otherwise the address is empty.
+	Predecessor() (address, tenure string)
 }
 
 // Checks publishes the results of the leader's provider checks. Its methods may be called concurrently.
@@ -103,13 +108,13 @@ type Checks interface {
 	Prune(ctx context.Context) error
 }
 
-// Handover passes one secret message from each leader to the next. A term calls Take once, first, and Put last, never
-// concurrently. No error ends the term.
+// Handover passes one secret message from each leader to the next. A leader calls Take once, first, and Put last, never
+// concurrently. No error ends its term.
 type Handover interface {
 	// Take returns the last message and removes it. It returns nil if there is none.
 	Take(ctx context.Context) ([]byte, error)
 	// Put stores a message of at most 900 KiB. It fails if a later term has called Take.
 	Put(ctx context.Context, message []byte) error
-	// AmendNote changes a text that outlasts every term, as service.NoteStore describes. A term calls it between the other two.
+	// AmendNote changes a text that outlasts every term, as service.NoteStore describes. A leader calls it between the other two.
 	AmendNote(ctx context.Context, change func(old string) (string, error)) error
 }

@@ -30,6 +30,7 @@ var reveals = []reveal{
 	{"discovery/leases.go", "showLease", "the holder of the lease needs the credentials; no other answer has them"},
 	{"discovery/client/call.go", "Client.authorize", "shows the API its token"},
 	{"command/internal/remote/lease.go", "documentOf", "prints the URL of a proxy to the one who leased it"},
+	{"command/successor.go", "notice.signatures", "signs a notice to another replica, so that no token is sent"},
 	{"command/entrance.go", "commandRun.withLogin", "gives the user's command the token of its own gateway"},
 	{"command/internal/check/report.go", "report.printList", "prints the working entries of the user's own list, on request"},
 	{"manifest/sources.go", "contents.readFiles", "gives a list in memory to the parser"},

@@ -1,0 +1,206 @@
+package command
+
+import (
+	"context"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/proxyfleet/fleet/lease/handover"
+	"github.com/proxyfleet/fleet/manifest"
+	"github.com/proxyfleet/fleet/proxy"
+	"github.com/proxyfleet/fleet/secret"
+)
+
+// loseLease runs a replica whose first term ends without a known successor. It returns the path of a lease from that term.
+func (r *testReplica) loseLease(forward *httptest.Server) (lease string) {
+	r.declare(forward, 10)
+	ctx, end := context.WithCancel(r.t.Context())
+	go func() { r.ended <- r.campaign(ctx) }()
+	r.t.Cleanup(func() {
+		end()
+		if err := <-r.ended; err != nil {
+			r.t.Error(err)
+		}
+	})
+	r.elector.elect <- struct{}{}
+	lease = between(r.until("POST /v1/leases", `{"ttlSeconds":900}`, http.StatusCreated).Body.String(), `"leaseID":"`, `"`)
+	r.elector.cutOff.Store(true)
+	r.elector.lose <- struct{}{}
+	synctest.Wait()
+	return "/v1/leases/" + lease
+}
+
+// expect checks the status of an answer, a second from now.
+func (r *testReplica) expect(when, target string, code int) {
+	r.t.Helper()
+	time.Sleep(time.Second)
+	if w := r.ask(target, "{}"); w.Code != code {
+		r.t.Errorf("%s, %s is answered with %d, want %d: %s", when, target, w.Code, code, w.Body)
+	}
+}
+
+func TestLastLeaderServesWithoutTerm(t *testing.T) {
+	forward := forwardProxy(t)
+	synctest.Test(t, func(t *testing.T) {
+		r := newReplica(t, &manifest.Configuration{}, nil)
+		lease := r.loseLease(forward)
+		added := proxy.Key{Namespace: "default", Name: "added"}
+		if _, err := r.store.Put(t.Context(), added, proxy.Declaration{Spec: proxy.Spec{Provider: "none"}}, "test"); err != nil {
+			t.Fatal(err)
+		}
+		reconciled := func() bool {
+			p, err := r.store.Get(t.Context(), added)
+			return err == nil && p.Status.Phase != ""
+		}
+		time.Sleep(2 * r.options.shutdownTimeout)
+		r.expect("without a term", "POST /v1/leases", http.StatusCreated)
+		if reconciled() || !strings.Contains(scraped(r), "proxyfleet_leader_missing 1\n") || !strings.Contains(r.ask("GET /readyz", "").Body.String(), "warning:") {
+			t.Errorf("without a term, a record is changed (%v), or the metric or the warning is missing", reconciled())
+		}
+
+		r.elector.resumes.Store(true)
+		r.elector.elect <- struct{}{}
+		r.expect("in the next term", "POST "+lease+"/renew", http.StatusOK)
+		if !reconciled() || !strings.Contains(scraped(r), "proxyfleet_leader_missing 0\n") {
+			t.Errorf("in the next term, the record is not changed (%v), or the metric stays", !reconciled())
+		}
+
+		r.elector.lose <- struct{}{}
+		r.expect("without a term again", "POST /v1/leases", http.StatusCreated)
+		r.elector.cutOff.Store(false)
+		r.expect("with a successor", "POST /v1/leases", http.StatusServiceUnavailable)
+	})
+}
+
+func TestLeasesEndIfAnotherHasLedUnnoticed(t *testing.T) {
+	forward := forwardProxy(t)
+	synctest.Test(t, func(t *testing.T) {
+		r := newReplica(t, &manifest.Configuration{}, nil)
+		lease := r.loseLease(forward)
+		r.elector.elect <- struct{}{}
+		r.expect("in the next term", "POST /v1/leases", http.StatusCreated)
+		r.expect("in the next term", "POST "+lease+"/renew", http.StatusNotFound)
+	})
+}
+
+// directTo is a transport to the API of one replica.
+type directTo struct {
+	*testReplica
+	refusals atomic.Int32 // that are left
+}
+
+func (d *directTo) RoundTrip(r *http.Request) (*http.Response, error) {
+	if d.refusals.Add(-1) >= 0 {
+		return nil, context.DeadlineExceeded
+	}
+	w := httptest.NewRecorder()
+	d.ServeHTTP(w, r)
+	return w.Result(), nil
+}
+
+func TestSuccessorTellsPredecessor(t *testing.T) {
+	forward := forwardProxy(t)
+	tokens := func(texts ...string) (a access) {
+		var all []secret.Text
+		for _, text := range texts {
+			all = append(all, secret.New(text))
+		}
+		a.tokens = func() []secret.Text { return all }
+		return a
+	}
+	for name, c := range map[string]struct {
+		earlier, later access
+		stops          bool
+	}{
+		"no tokens":          {stops: true},
+		"only named tokens":  {access{}.withOwnToken(), access{}.withOwnToken(), true},
+		"during a rotation":  {tokens("old"), tokens("new", "old"), true},
+		"with a wrong token": {tokens("old"), tokens("other"), false},
+		"without the token":  {tokens("old"), access{}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				earlier, later := newReplica(t, &manifest.Configuration{}, nil), newReplica(t, &manifest.Configuration{}, nil)
+				earlier.loseLease(forward)
+				earlier.access, later.access = c.earlier, c.later
+				way := &directTo{testReplica: earlier}
+				way.refusals.Store(3)
+				later.peers, later.elector.predecessor, later.elector.other = way, "earlier.test:8090", "later.test:8090"
+				later.tellPredecessor(t.Context())
+				time.Sleep(time.Second)
+				serves := strings.Contains(scraped(earlier), "proxyfleet_leases_active")
+				if forwards := earlier.leaderURL() == "http://later.test:8090"; serves == c.stops || forwards != c.stops {
+					t.Errorf("the earlier leader serves: %v, and forwards to %q", serves, earlier.leaderURL())
+				}
+			})
+		})
+	}
+}
+
+// memoryLog is the log of an engine, which is its own standby.
+type memoryLog struct {
+	handover.Log
+	taken  chan struct{}
+	offers atomic.Int32
+	closed atomic.Bool
+	open   func() LeaseLog
+}
+
+func (l *memoryLog) Run(context.Context)                    {}
+func (l *memoryLog) Open(context.Context) (LeaseLog, error) { return l.open(), nil }
+func (l *memoryLog) Ready() error                           { return nil }
+func (l *memoryLog) Failed() <-chan struct{}                { return l.taken }
+func (l *memoryLog) Close() error                           { l.closed.Store(true); return nil }
+
+func (l *memoryLog) Err() error {
+	if closed(l.taken) {
+		return http.ErrServerClosed
+	}
+	return nil
+}
+
+type offeredLog struct{ *memoryLog }
+
+func (l offeredLog) Offer() func() {
+	l.offers.Add(1)
+	return func() { l.offers.Add(-1) }
+}
+
+func TestLogIsOfferedWithoutTerm(t *testing.T) {
+	forward := forwardProxy(t)
+	synctest.Test(t, func(t *testing.T) {
+		r, log := newReplica(t, &manifest.Configuration{}, nil), &memoryLog{taken: make(chan struct{})}
+		log.open, r.engine = func() LeaseLog { return offeredLog{log} }, &engine{standby: log}
+		r.loseLease(forward)
+		r.expect("without a term", "POST /v1/leases", http.StatusCreated)
+		without := log.offers.Load()
+		r.elector.resumes.Store(true)
+		r.elector.elect <- struct{}{}
+		if synctest.Wait(); without != 1 || log.offers.Load() != 0 {
+			t.Errorf("the log has %d offers without a term and %d in the next, want 1 and 0", without, log.offers.Load())
+		}
+		r.elector.lose <- struct{}{}
+		synctest.Wait()
+		close(log.taken)
+		r.expect("after the log was taken", "POST /v1/leases", http.StatusServiceUnavailable)
+		if len(r.ended) > 0 {
+			t.Error("the process has ended")
+		}
+	})
+}
+
+func TestLogThatCannotBeOfferedIsClosedWithTheTerm(t *testing.T) {
+	forward := forwardProxy(t)
+	synctest.Test(t, func(t *testing.T) {
+		r, log := newReplica(t, &manifest.Configuration{}, nil), &memoryLog{}
+		log.open, r.engine = func() LeaseLog { return log }, &engine{standby: log}
+		if r.loseLease(forward); !log.closed.Load() {
+			t.Error("the log is kept from a successor")
+		}
+	})
+}
