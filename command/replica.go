@@ -113,7 +113,8 @@ func (r *replica) describe() clustermode.Replica {
 	return d
 }
 
-const noBackup = "the state of this fleet is in its cluster: back up the Proxy objects and the Secrets that they refer to, for example with kubectl get -o yaml"
+const noBackup = "the state of this fleet is in its cluster: back up the Proxy objects, ProxyPools and ProxySources, " +
+	"the Secrets that they refer to, and the fleetID; see docs/operating/kubernetes.md#back-up-and-restore"
 
 // apiConfig returns the settings that the APIs of follower and leader share.
 func (r *replica) apiConfig() discovery.Config {

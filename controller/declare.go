@@ -39,8 +39,8 @@ func (s *Store) takeTurn(ctx context.Context) error {
 func (s *Store) endTurn() { <-s.turns }
 
 // Put creates or changes a Proxy object. The source pool/NAME stands for the ProxyPool of that name in the proxy's namespace,
-// which must exist and becomes the owner of the object; source/NAME likewise for a ProxySource.
-// Objects that Put has not created belong to the source "".
+// which must exist and becomes the owner of the object; source/NAME likewise for a ProxySource. An object that has lost its owner
+// reference belongs to any later owner of that name. Objects that Put has not created belong to the source "".
 func (s *Store) Put(ctx context.Context, k proxy.Key, d proxy.Declaration, source string) (*proxy.Proxy, error) {
 	if err := errors.Join(proxy.ValidateKey(k), proxy.Validate(d.Spec)); err != nil {
 		return nil, fmt.Errorf("%.160s: %w", k, err)
@@ -70,15 +70,19 @@ func (s *Store) createObject(ctx context.Context, k proxy.Key, d proxy.Declarati
 	w := &wire{ObjectMeta: metav1.ObjectMeta{Namespace: k.Namespace, Name: k.Name, Annotations: map[string]string{}}}
 	w.SetGroupVersionKind(proxyKind())
 	maps.Copy(w.Annotations, d.Annotations)
-	w.Annotations[declaredAnnotation] = declaredBy(source, d).String()
+	w.Annotations[declaredAnnotation] = declaredBy(source, k.Name, d.Annotations).String()
 	if s.cfg.Fleet != "" {
 		w.Annotations[FleetAnnotation] = s.cfg.Fleet
 	}
 	if w.Spec, err = json.Marshal(d.Spec.Canonical()); err != nil {
 		return nil, err
 	}
-	if w.OwnerReferences, err = s.ownerReferences(ctx, k.Namespace, source); err != nil {
-		return nil, err
+	if _, name := ownerOf(source); name != "" {
+		owner, err := s.readOwner(ctx, k.Namespace, source)
+		if err != nil {
+			return nil, err
+		}
+		w.OwnerReferences = []metav1.OwnerReference{owner.reference()}
 	}
 	return s.send(ctx, k, s.proxies.Post().Namespace(k.Namespace).Resource("proxies").Body(w))
 }
@@ -87,7 +91,7 @@ func (s *Store) redeclare(ctx context.Context, o *object, d proxy.Declaration, s
 	switch {
 	case o.DeletionTimestamp != nil:
 		return nil, proxy.ErrTerminating
-	case o.source() != source || s.foreign(o):
+	case s.sourceOf(o) != source || s.foreign(o):
 		return nil, proxy.ErrOtherSource
 	case reflect.DeepEqual(o.spec.Canonical(), d.Spec.Canonical()) && maps.Equal(o.declared.Annotations, d.Annotations):
 		return o, nil
@@ -97,7 +101,7 @@ func (s *Store) redeclare(ctx context.Context, o *object, d proxy.Declaration, s
 		return nil, err
 	}
 	annotations := changes(anyMap(o.Annotations), anyMap(d.MergeAnnotations(o.Annotations, o.declared.Annotations)))
-	annotations[declaredAnnotation] = declaredBy(source, d).String()
+	annotations[declaredAnnotation] = declaredBy(source, o.Name, d.Annotations).String()
 	return s.patch(ctx, o.key(), "", patch{"metadata": withPreconditions(o, patch{"annotations": annotations}), "spec": spec})
 }
 
@@ -130,7 +134,7 @@ func (s *Store) Declared(_ context.Context, source string) (keys []proxy.Key, er
 		return nil, err
 	}
 	for _, o := range s.recent.list() {
-		if o.DeletionTimestamp == nil && o.source() == source && !s.hidden(o) {
+		if o.DeletionTimestamp == nil && s.sourceOf(o) == source && !s.hidden(o) {
 			keys = append(keys, o.key())
 		}
 	}

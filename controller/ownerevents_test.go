@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"slices"
@@ -25,13 +26,29 @@ type owner struct {
 }
 
 func newOwner(t *testing.T, kind, spec string) owner {
-	o := owner{T: t, cluster: ownCluster(t), kind: kind, file: filepath.Join(t.TempDir(), "owner.yaml")}
+	return newOwnerIn(t, ownCluster(t), kind, spec, Config{Fleet: "test"})
+}
+
+// newSharedOwner is for tests that do not read Events.
+func newSharedOwner(t *testing.T, kind, spec string, cfg Config) owner {
+	o := newOwnerIn(t, sharedCluster(t), kind, spec, cfg)
+	t.Cleanup(func() {
+		for _, command := range [][]string{{"patch", "--type=merge", `--patch={"metadata":{"finalizers":null}}`}, {"delete", "--wait=false"}} {
+			_, _ = o.cluster.Kubectl(context.WithoutCancel(t.Context()), append(command, "--namespace=crawl", "--filename", o.file)...) // it may be gone
+		}
+	})
+	return o
+}
+
+func newOwnerIn(t *testing.T, c *cluster.Cluster, kind, spec string, cfg Config) owner {
+	o := owner{T: t, cluster: c, kind: kind, file: filepath.Join(t.TempDir(), "owner.yaml")}
 	document := "{apiVersion: crawl.example.com/v1alpha1, kind: " + kind + ", metadata: {name: events}, spec: " + spec + "}"
 	if err := os.WriteFile(o.file, []byte("---\n"+document), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	o.kubectl("create", "--filename", o.file)
-	o.Store, _ = runStore(t, Config{REST: restOf(t, o.cluster.Kubeconfig()), Fleet: "test"})
+	cfg.REST = restOf(t, c.Kubeconfig())
+	o.Store, _ = runStore(t, cfg)
 	poll.Until(t, "Events are written", func() bool {
 		o.events.mu.Lock()
 		defer o.events.mu.Unlock()

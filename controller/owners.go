@@ -66,18 +66,27 @@ func (o *owners) object(k proxy.Key) (*wire, error) {
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	item, _, _ := o.source.informer.GetStore().GetByKey(k.String()) // a cache never fails
-	w, _ := item.(*wire)
+	w := o.cached(k)
 	if written := o.written[k]; w != nil && written != nil && !reached(w.ResourceVersion, written.ResourceVersion) {
 		w = written
 	} else {
 		delete(o.written, k)
 	}
-	if w == nil || o.foreign(w) || slices.Contains(w.Finalizers, metav1.FinalizerOrphanDependents) {
+	if w == nil || o.foreign(w) || w.orphans() {
 		return nil, proxy.ErrNotFound
 	}
 	return w, nil
 }
+
+// cached returns an owner as the cache has it, or nil.
+func (o *owners) cached(k proxy.Key) *wire {
+	item, _, _ := o.source.informer.GetStore().GetByKey(k.String()) // a cache never fails
+	w, _ := item.(*wire)
+	return w
+}
+
+// orphans reports whether an owner is deleted without its proxies.
+func (w *wire) orphans() bool { return slices.Contains(w.Finalizers, metav1.FinalizerOrphanDependents) }
 
 func (o *owners) foreign(w *wire) bool {
 	owner := w.Annotations[FleetAnnotation]

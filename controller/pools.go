@@ -22,11 +22,14 @@ var _ pool.Members = (*Store)(nil)
 // it logs one warning and their reads fail; the proxies are not affected.
 func (s *Store) Pools() pool.Declarer {
 	s.pools.want()
-	return &pools{s.pools}
+	return &pools{s.pools, s}
 }
 
 // pools is a [pool.Declarer] whose records are ProxyPool objects.
-type pools struct{ *owners }
+type pools struct {
+	*owners
+	store *Store
+}
 
 func (ps *pools) Get(_ context.Context, k proxy.Key) (*pool.Pool, error) {
 	w, err := ps.object(k)
@@ -35,9 +38,14 @@ func (ps *pools) Get(_ context.Context, k proxy.Key) (*pool.Pool, error) {
 	}
 	p, err := decodePool(w)
 	if err == nil {
-		p.Unclaimed = p.Status.ObservedGeneration > 0 && !p.Deleting && len(ps.missingClaim(w)) > 0
+		p.Unclaimed = p.Status.ObservedGeneration > 0 && !p.Deleting && ps.needsWrite(w, p)
 	}
 	return p, err
+}
+
+// needsWrite reports whether UpdateStatus has more to write than the status.
+func (ps *pools) needsWrite(w *wire, p *pool.Pool) bool {
+	return len(ps.missingClaim(w)) > 0 || len(ps.store.adoptable(p.Namespace, p.MemberSource())) > 0
 }
 
 // List omits the objects that cannot be decoded, which the schema refuses.

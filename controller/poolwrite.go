@@ -16,7 +16,9 @@ import (
 func (ps *pools) UpdateStatus(ctx context.Context, p *pool.Pool) error {
 	w, err := ps.base(p)
 	if err == nil && !p.Deleting {
-		w, err = ps.claim(ctx, w)
+		if w, err = ps.claim(ctx, w); err == nil {
+			ps.store.adopt(ctx, p.Key, p.MemberSource())
+		}
 	}
 	if err != nil {
 		return err

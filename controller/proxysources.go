@@ -65,6 +65,7 @@ func (ps proxySources) UpdateStatus(ctx context.Context, k proxy.Key, s listsour
 		w, err = ps.patch(ctx, w, patch{"annotations": patch{FleetAnnotation: ps.cfg.Fleet}}, patch{})
 	}
 	if err == nil {
+		ps.store.adopt(ctx, k, "source/"+k.Name)
 		err = ps.writeStatus(ctx, w, s)
 	}
 	if errors.Is(err, proxy.ErrConflict) || errors.Is(err, proxy.ErrNotFound) {

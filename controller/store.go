@@ -60,7 +60,7 @@ func New(cfg Config) (*Store, error) {
 	if err := s.connect(); err != nil {
 		return nil, fmt.Errorf("controller: REST: %w", err)
 	}
-	s.events, s.derived = newEvents(), newFailureLog(s.cfg.Logger, "labels and conditions of Proxies")
+	s.events, s.derived = newEvents(), newFailureLog(s.cfg.Logger, "labels, conditions and owners of Proxies")
 	s.pools.events, s.lists.events = s.events, s.events
 	if err := s.follow(); err != nil {
 		return nil, fmt.Errorf("controller: %w", err)
@@ -91,8 +91,9 @@ func (s *Store) connect() error {
 func (s *Store) follow() error {
 	var err error
 	c := sourceConfig{what: "Proxies", client: s.proxies, resource: "proxies", namespace: s.cfg.Namespace, example: &wire{}, keep: keepObject,
-		indexers: cache.Indexers{bySecret: func(item any) ([]string, error) { return item.(*object).secrets(), nil }},
-		timeout:  s.cfg.Timeout, failures: newFailureLog(s.cfg.Logger, "Proxies and Secrets")}
+		indexers: cache.Indexers{bySecret: func(item any) ([]string, error) { return item.(*object).secrets(), nil },
+			byOwner: indexByOwner, unadopted: indexUnadopted},
+		timeout: s.cfg.Timeout, failures: newFailureLog(s.cfg.Logger, "Proxies and Secrets")}
 	if s.objects, err = newSource(c); err != nil {
 		return err
 	}
