@@ -54,9 +54,10 @@ func (ps proxySources) List(ctx context.Context) (map[proxy.Key]listsource.Spec,
 func decodeSource(w *wire) listsource.Spec {
 	var s v1alpha1.ProxySourceSpec
 	if decode(w.Spec, &s) != nil {
-		return listsource.Spec{}
+		return listsource.Spec{Generation: w.Generation}
 	}
-	return listsource.Spec{SecretRef: &s.SecretRef, Scheme: s.Scheme, Template: s.Template, AllowDelete: int(s.AllowDelete), MaxEntries: maxSourceEntries}
+	return listsource.Spec{SecretRef: &s.SecretRef, Scheme: s.Scheme, Template: s.Template, AllowDelete: int(s.AllowDelete),
+		MaxEntries: maxSourceEntries, Generation: w.Generation}
 }
 
 func (ps proxySources) UpdateStatus(ctx context.Context, k proxy.Key, s listsource.Status) error {

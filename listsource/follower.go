@@ -41,7 +41,8 @@ type follower struct {
 	due         time.Time
 	retry       time.Duration
 	readErr     error
-	unpublished bool // the last status could not be written
+	conditions  []proxy.Condition // of the last pass
+	unpublished bool              // the last status could not be written
 }
 
 func newFollower(c *Config, k proxy.Key) *follower {
@@ -67,7 +68,14 @@ func (f *follower) follow(ctx context.Context, spec Spec) {
 	if ctx.Err() != nil {
 		return
 	}
-	err = f.cfg.Sources.UpdateStatus(ctx, f.key, f.report(cmp.Or(f.readErr, err)))
+	s := f.report(cmp.Or(f.readErr, err))
+	if spec.Generation != 0 {
+		if f.cfg.Ready(ctx) != nil {
+			return // the entries would count as not Ready
+		}
+		s.ObservedGeneration, s.Conditions = spec.Generation, f.summarize(ctx, s)
+	}
+	err = f.cfg.Sources.UpdateStatus(ctx, f.key, s)
 	if err != nil && !f.unpublished {
 		f.log.Warn("status of a source not updated", "err", err)
 	}

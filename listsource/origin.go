@@ -18,6 +18,9 @@ import (
 
 var errNotModified = errors.New("not modified")
 
+// missingSecretError is about a Secret, or a key of it, that the spec refers to.
+type missingSecretError struct{ error }
+
 // origin is a valid spec with the values that it refers to.
 type origin struct {
 	Spec
@@ -42,9 +45,9 @@ func resolve(ctx context.Context, store Store, namespace string, s Spec) (*origi
 		}
 		found, err := store.Get(ctx, namespace, ref.Name)
 		if *to = found.Data[ref.Key]; err != nil || found.Labels[proxy.CredentialsLabel] != "true" {
-			problems = append(problems, fmt.Errorf("no Secret %s/%s that is labelled %s: \"true\"", namespace, ref.Name, proxy.CredentialsLabel))
+			problems = append(problems, missingSecretError{fmt.Errorf("no Secret %s/%s that is labelled %s: \"true\"", namespace, ref.Name, proxy.CredentialsLabel)})
 		} else if to.IsZero() {
-			problems = append(problems, fmt.Errorf("the Secret %s/%s has nothing under the key %q", namespace, ref.Name, ref.Key))
+			problems = append(problems, missingSecretError{fmt.Errorf("the Secret %s/%s has nothing under the key %q", namespace, ref.Name, ref.Key)})
 		}
 	}
 	get(s.URLFrom, &o.url)

@@ -59,6 +59,8 @@ type Spec struct {
 	AllowDelete int `json:"allowDelete,omitempty"`
 	// MaxEntries limits the entries. Defaults to 150,000.
 	MaxEntries int `json:"maxEntries,omitempty"`
+	// Generation is set by a [Store] that counts the edits of a source, and wants the conditions of its [Status]. Defaults to none.
+	Generation int64 `json:"-"`
 }
 
 // Header is a header of a request, such as Authorization.

@@ -21,6 +21,14 @@ type Status struct {
 	Problem string `json:"problem,omitempty"`
 	// Warnings are the first ten about the list in use.
 	Warnings []string `json:"warnings,omitempty"`
+	// ObservedGeneration is the generation of the spec that the conditions are about.
+	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
+	// Conditions are Ready, and Reconciling or Stalled until the entries are as the spec and the list say. Only a source with a
+	// generation has them.
+	//
+	// +listType=map
+	// +listMapKey=type
+	Conditions []proxy.Condition `json:"conditions,omitempty"`
 }
 
 // Store holds the sources, and the Secrets that they and their entries refer to. All methods may be called concurrently.

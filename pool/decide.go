@@ -188,12 +188,18 @@ func (p *plan) makeRoom() {
 
 // editInPlace applies the edits of the template that need no other instance.
 func (p *plan) editInPlace() {
+	p.update = p.unedited()
+}
+
+// unedited returns the members that lack such an edit.
+func (p *plan) unedited() (members []*member) {
 	want := p.spec.memberSpec(p.pool.Name, "")
 	for _, m := range p.active() {
 		if want.Placement.Zone = m.zone(); m.current() && !reflect.DeepEqual(&want, &m.Spec) {
-			p.update = append(p.update, m)
+			members = append(members, m)
 		}
 	}
+	return members
 }
 
 func count[T any](all []T, is func(T) bool) (n int) {

@@ -47,6 +47,10 @@ const (
 	Ready proxy.ConditionType = "Ready"
 	// Limited is True while a limit or a failure keeps the pool from a change that is due.
 	Limited proxy.ConditionType = "Limited"
+
+	// The conditions of kstatus. At most one is present, and none if the members are as the spec says.
+	conditionReconciling proxy.ConditionType = "Reconciling"
+	conditionStalled     proxy.ConditionType = "Stalled"
 )
 
 // Status is what the controller knows of a pool.
@@ -71,7 +75,7 @@ type Status struct {
 	Leaving int `json:"leaving,omitempty"`
 	// Next says what happens next, for people.
 	Next string `json:"next,omitempty"`
-	// Conditions are Limited and Ready.
+	// Conditions are Limited and Ready, and Reconciling or Stalled until the members are as the spec says.
 	//
 	// +listType=map
 	// +listMapKey=type

@@ -46,6 +46,7 @@ func (p *plan) summarize() {
 	p.setCondition(Limited, p.limit.reason != "", cmp.Or(p.limit, note{reason: "WithinLimits"}))
 	ready, why := p.readiness()
 	p.setCondition(Ready, ready, why)
+	p.showProgress()
 	p.explainSize()
 	s.Next = message.Join("", p.next())
 }
@@ -153,9 +154,16 @@ func (p *plan) outlook() string {
 }
 
 // failing reports whether a member is unlikely to become Ready by itself. Probes also fail while a machine boots.
-func (m *member) failing(now time.Time) bool {
+func (m *member) failing(now time.Time) bool { return m.failed(now) || m.unresolved() }
+
+// failed is failing without a missing Secret, which is often applied a moment later.
+func (m *member) failed(now time.Time) bool {
+	return m.Status.Phase == proxy.Failed || m.starting() && now.Sub(m.Created.Std()) >= bootTime
+}
+
+func (m *member) unresolved() bool {
 	resolved, _ := m.Status.Condition(proxy.Resolved)
-	return m.Status.Phase == proxy.Failed || resolved.Status == proxy.False || m.starting() && now.Sub(m.Created.Std()) >= bootTime
+	return resolved.Status == proxy.False
 }
 
 // describe says why a member cannot be leased.

@@ -6,9 +6,9 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// The conditions that summarize the status of a Proxy object for kubectl wait and for tools that follow kstatus.
+// The conditions that summarize the status of a Proxy, a ProxyPool or a ProxySource for kubectl wait and for tools that follow kstatus.
 const (
-	// Ready is True in the phase Ready. Otherwise its reason and message name the cause.
+	// Ready is True for a Proxy in the phase Ready. Otherwise its reason and message name the cause.
 	Ready proxy.ConditionType = "Ready"
 	// Reconciling is True while the fleet works towards the spec, and otherwise absent.
 	Reconciling proxy.ConditionType = "Reconciling"

@@ -25,6 +25,9 @@ type ProxySource struct {
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 
 	Spec ProxySourceSpec `json:"spec"`
+	// Status is what the fleet knows of the source.
+	//
+	// +kubebuilder:default={observedGeneration: 0, entries: 0, ready: 0, leaving: 0}
 	// +optional
 	Status listsource.Status `json:"status,omitzero"`
 }
@@ -53,7 +56,7 @@ func (p *ProxySource) DeepCopyInto(out *ProxySource) {
 	p.ObjectMeta.DeepCopyInto(&out.ObjectMeta)
 	shared := proxy.Spec{Attributes: p.Spec.Template.Attributes, HealthCheck: p.Spec.Template.HealthCheck, Credentials: p.Spec.Template.Credentials}.Clone()
 	out.Spec.Template.Attributes, out.Spec.Template.HealthCheck, out.Spec.Template.Credentials = shared.Attributes, shared.HealthCheck, shared.Credentials
-	out.Status.Warnings = slices.Clone(p.Status.Warnings)
+	out.Status.Warnings, out.Status.Conditions = slices.Clone(p.Status.Warnings), slices.Clone(p.Status.Conditions)
 }
 
 // +kubebuilder:object:root=true

@@ -1700,7 +1700,7 @@ components:
       required: [namespace, name, provider, deleting, replicas, maxInstances, desired, members, ready, due, leaving, instanceHours, next, conditions]
       properties:
         conditions:
-          description: '`conditions` have the types "Limited" and "Ready".'
+          description: '`conditions` have the types "Limited" and "Ready", and at times "Reconciling" or "Stalled".'
           type: array
           items:
             $ref: '#/components/schemas/Condition'

@@ -595,7 +595,8 @@ spec:
                     type: string
                 type: object
               conditions:
-                description: Conditions are Limited and Ready.
+                description: Conditions are Limited and Ready, and Reconciling or
+                  Stalled until the members are as the spec says.
                 items:
                   description: Condition is one aspect of a proxy, as Kubernetes conditions
                     are.

@@ -305,9 +305,46 @@ spec:
             - secretRef
             type: object
           status:
-            description: Status is what a fleet knows of a source. It holds no URL
-              and no credential.
+            default:
+              entries: 0
+              leaving: 0
+              observedGeneration: 0
+              ready: 0
+            description: Status is what the fleet knows of the source.
             properties:
+              conditions:
+                description: |-
+                  Conditions are Ready, and Reconciling or Stalled until the entries are as the spec and the list say. Only a source with a
+                  generation has them.
+                items:
+                  description: Condition is one aspect of a proxy, as Kubernetes conditions
+                    are.
+                  properties:
+                    lastTransitionTime:
+                      description: LastTransitionTime is when Status last changed.
+                      format: date-time
+                      pattern: ^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}Z$
+                      type: string
+                    message:
+                      description: Message is for people.
+                      type: string
+                    reason:
+                      description: Reason is a stable word in CamelCase.
+                      type: string
+                    status:
+                      description: ConditionStatus is True, False or Unknown.
+                      type: string
+                    type:
+                      description: ConditionType names an aspect of a proxy.
+                      type: string
+                  required:
+                  - status
+                  - type
+                  type: object
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
               entries:
                 description: Entries counts those of the list in use.
                 type: integer
@@ -319,6 +356,11 @@ spec:
                 type: string
               leaving:
                 description: Leaving counts the proxies that the list no longer has.
+                type: integer
+              observedGeneration:
+                description: ObservedGeneration is the generation of the spec that
+                  the conditions are about.
+                format: int64
                 type: integer
               problem:
                 description: Problem is why the latest list is not in use, or empty.

@@ -28,7 +28,7 @@ type Pool struct {
 	InstanceHours float64 `json:"instanceHours"`
 	// Next says what the pool does next, for people.
 	Next string `json:"next"`
-	// Conditions have the types "Limited" and "Ready".
+	// Conditions have the types "Limited" and "Ready", and at times "Reconciling" or "Stalled".
 	Conditions []Condition `json:"conditions"`
 	// Resting has the end of the rest of each zone without capacity.
 	Resting map[string]time.Time `json:"resting,omitempty"`
