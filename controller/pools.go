@@ -37,16 +37,30 @@ func (ps *pools) Get(_ context.Context, k proxy.Key) (*pool.Pool, error) {
 		return nil, err
 	}
 	p, err := decodePool(w)
-	if err == nil {
-		p.Unclaimed = p.Status.ObservedGeneration > 0 && !p.Deleting && ps.needsWrite(w, p)
+	if err != nil {
+		return nil, err
 	}
-	return p, err
+	declines, silently := ps.declines(w, p)
+	if silently {
+		return nil, proxy.ErrNotFound
+	}
+	p.UnknownProvider = declines
+	p.Unclaimed = p.Status.ObservedGeneration > 0 && !p.Deleting && !declines && ps.needsWrite(w, p)
+	return p, nil
 }
 
-// needsWrite reports whether UpdateStatus has more to write than the status.
+// needsWrite reports whether UpdateStatus has more to write than a [pool.Status].
 func (ps *pools) needsWrite(w *wire, p *pool.Pool) bool {
-	return len(ps.missingClaim(w)) > 0 || len(ps.store.adoptable(p.Namespace, p.MemberSource())) > 0
+	var scale struct {
+		Selector string `json:"selector"`
+	}
+	_ = decode(w.Status, &scale) // decodePool has read the status
+	return scale.Selector == "" || len(ps.missingClaim(w)) > 0 || len(ps.store.adoptable(p.Namespace, p.MemberSource())) > 0
 }
+
+// scaleSelector returns status.selector, without which autoscalers refuse a pool. They look for pods with it, and must find none:
+// so it is not the label pool, which other programs may use.
+func scaleSelector(name string) string { return pool.Annotation + "=" + name }
 
 // List omits the objects that cannot be decoded, which the schema refuses.
 func (ps *pools) List(ctx context.Context) (all []*pool.Pool, _ error) {

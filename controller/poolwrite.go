@@ -15,7 +15,7 @@ import (
 
 func (ps *pools) UpdateStatus(ctx context.Context, p *pool.Pool) error {
 	w, err := ps.base(p)
-	if err == nil && !p.Deleting {
+	if err == nil && !p.Deleting && !p.UnknownProvider {
 		if w, err = ps.claim(ctx, w); err == nil {
 			ps.store.adopt(ctx, p.Key, p.MemberSource())
 		}
@@ -31,6 +31,7 @@ func (ps *pools) UpdateStatus(ctx context.Context, p *pool.Pool) error {
 	}
 	// A new object lacks these, and kubectl should show a zero.
 	changed["desired"], changed["replicas"], changed["ready"] = p.Status.Desired, p.Status.Replicas, p.Status.Ready
+	changed["selector"] = scaleSelector(w.Name)
 	if w, err = ps.patch(ctx, w, patch{}, patch{"status": changed}, "status"); err != nil {
 		return err
 	}
@@ -41,26 +42,6 @@ func (ps *pools) UpdateStatus(ctx context.Context, p *pool.Pool) error {
 		ps.written[p.Key] = w
 	}
 	return nil
-}
-
-// claim gives a pool the finalizer and the name of the fleet, unless it has them.
-func (ps *pools) claim(ctx context.Context, w *wire) (*wire, error) {
-	if meta := ps.missingClaim(w); len(meta) > 0 {
-		return ps.patch(ctx, w, meta, patch{})
-	}
-	return w, nil
-}
-
-// missingClaim returns the metadata that a pool lacks because it is new, or because kubectl replace has dropped it.
-func (ps *pools) missingClaim(w *wire) patch {
-	meta := patch{}
-	if !slices.Contains(w.Finalizers, poolFinalizer) {
-		meta["finalizers"] = append(slices.Clone(w.Finalizers), poolFinalizer)
-	}
-	if ps.cfg.Fleet != "" && w.Annotations[FleetAnnotation] == "" {
-		meta["annotations"] = patch{FleetAnnotation: ps.cfg.Fleet}
-	}
-	return meta
 }
 
 func (ps *pools) Remove(ctx context.Context, p *pool.Pool) error {

@@ -25,7 +25,7 @@ import (
 
 // runFleet runs a whole fleet over the cluster until the test ends. Its one provider has the name of the fleet.
 func runFleet(t *testing.T, c *cluster.Cluster, name string) {
-	store, _ := runStore(t, Config{REST: restOf(t, c.Kubeconfig()), Fleet: name})
+	store, _ := runStore(t, Config{REST: restOf(t, c.Kubeconfig()), Fleet: name, Providers: []string{name}})
 	var backend providertest.Memory
 	s, err := service.New(service.Config{
 		Fleet: name, Store: store, Pools: store.Pools(), ProxySources: store.ProxySources(),
@@ -60,7 +60,7 @@ func user(t *testing.T) owner {
 func (o owner) await(object, path, want string) {
 	o.Helper()
 	poll.For(o, func() string {
-		if got := o.kubectl("get", object, "--output=jsonpath="+path); got != want {
+		if got := o.kubectl(append(strings.Fields("get "+object), "--output=jsonpath="+path)...); got != want {
 			return fmt.Sprintf("%s of %s is %q, want %q", path, object, got, want)
 		}
 		return ""

@@ -26,6 +26,9 @@ func (s *Store) UpdateMeta(ctx context.Context, p *proxy.Proxy) (*proxy.Proxy, e
 // UpdateStatus writes the status with the derived condition Ready, Events for a new phase or reason, and labels for
 // changed attributes.
 func (s *Store) UpdateStatus(ctx context.Context, p *proxy.Proxy) (*proxy.Proxy, error) {
+	if s.reportsTooEarly(p) {
+		return nil, fmt.Errorf("%v: %w", p.Key, proxy.ErrConflict) // the reconciler tries again
+	}
 	was, now, err := s.update(ctx, p, "status", statusPatch)
 	if err != nil {
 		return nil, err

@@ -3,6 +3,7 @@ package pool
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -43,6 +44,9 @@ func (c *Controller) sampleLoad(s *state) {
 // observe gathers the facts from caches. Between recounts its cost does not depend on the rest of the fleet.
 func (c *Controller) observe(ctx context.Context, p *Pool, s *state, r requests) (f *facts, err error) {
 	f = &facts{now: time.Now(), pool: p, spec: p.Spec.WithDefaults(), invalid: Validate(p.Spec), failure: s.failure}
+	if p.UnknownProvider {
+		f.invalid = fmt.Errorf("no provider %q is configured; configure it, or edit spec.template.provider", p.Spec.Template.Provider)
+	}
 	if f.now.Sub(s.counted) >= recountInterval {
 		if err := c.recount(ctx, p, s); err != nil {
 			return nil, err

@@ -26,9 +26,12 @@ type Pool struct {
 	Deleting bool `json:"deleting,omitempty"`
 	// Unclaimed reports whether the store has lost what the first [Store.UpdateStatus] set up, such as a finalizer. The controller
 	// then writes even an unchanged status.
-	Unclaimed bool   `json:"-"`
-	Spec      Spec   `json:"spec"`
-	Status    Status `json:"status,omitzero"`
+	Unclaimed bool `json:"-"`
+	// UnknownProvider reports whether the store leaves the pool to another fleet, because this one lacks its provider. The controller
+	// then only says so in the status.
+	UnknownProvider bool   `json:"-"`
+	Spec            Spec   `json:"spec"`
+	Status          Status `json:"status,omitzero"`
 }
 
 // MemberSource returns the source to which the members belong; see [proxy.Declarer].

@@ -13,15 +13,16 @@ import (
 
 // The reasons of a true condition Limited. They are stable, as are those in readiness.
 const (
-	reasonMaxInstances   = "MaxInstances"
-	reasonCreatesPerHour = "CreatesPerHour"
-	reasonNoCapacity     = "NoCapacity"
-	reasonTemplateFails  = "TemplateFails"
-	reasonBansPersist    = "BansPersist"
-	reasonPace           = "Pace"
-	reasonPacePersists   = "PacePersists"
-	reasonWriteFailed    = "WriteFailed"
-	reasonInvalidSpec    = "InvalidSpec"
+	reasonMaxInstances    = "MaxInstances"
+	reasonCreatesPerHour  = "CreatesPerHour"
+	reasonNoCapacity      = "NoCapacity"
+	reasonTemplateFails   = "TemplateFails"
+	reasonBansPersist     = "BansPersist"
+	reasonPace            = "Pace"
+	reasonPacePersists    = "PacePersists"
+	reasonWriteFailed     = "WriteFailed"
+	reasonUnknownProvider = "UnknownProvider"
+	reasonInvalidSpec     = "InvalidSpec"
 )
 
 // note is the reason and the message of a condition.
@@ -65,7 +66,7 @@ func (p *plan) worstLimit() note {
 	failing := slices.IndexFunc(p.kept, func(m *member) bool { return m.failing(p.now) })
 	switch {
 	case p.invalid != nil:
-		return note{reasonInvalidSpec, strings.ReplaceAll(p.invalid.Error(), "\n", "; ")}
+		return p.invalidity()
 	case p.failure != "":
 		return note{reasonWriteFailed, p.failure}
 	case p.limit.reason != "":
@@ -79,6 +80,13 @@ func (p *plan) worstLimit() note {
 		return p.paceLimit()
 	}
 	return p.limit
+}
+
+func (p *plan) invalidity() note {
+	if p.pool.UnknownProvider {
+		return note{reasonUnknownProvider, p.invalid.Error()}
+	}
+	return note{reasonInvalidSpec, strings.ReplaceAll(p.invalid.Error(), "\n", "; ")}
 }
 
 // paceLimit says why clients that wait for a pace get no more members. It is zero while the pool finds out whether they should.

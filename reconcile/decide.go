@@ -19,7 +19,7 @@ func decide(f *facts) step {
 		st = decideDeletion(f, s)
 	case f.external() && s.Instance.ID == "":
 		st = decideExternal(f, s)
-	case !f.record.Finalizer:
+	case !f.record.Finalizer && f.providerKnown: // the finalizer claims the record, and another fleet may have its provider
 		st = step{action: actionAddFinalizer, after: f.intervals.Requeue}
 	default:
 		st = decideManaged(f, s)

@@ -8,7 +8,7 @@ import (
 
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status
-// +kubebuilder:subresource:scale:specpath=.spec.replicas,statuspath=.status.replicas
+// +kubebuilder:subresource:scale:specpath=.spec.replicas,statuspath=.status.replicas,selectorpath=.status.selector
 // +kubebuilder:resource:path=proxypools,singular=proxypool,shortName=pxp,categories=proxyfleet
 // +kubebuilder:validation:XValidation:rule="size(self.metadata.name) <= 63 && self.metadata.name.matches('^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')",message="metadata.name: must be 1 to 63 lower-case letters, digits or '-', beginning and ending with a letter or digit"
 // +kubebuilder:printcolumn:name=Desired,type=integer,JSONPath=`.status.desired`
@@ -24,8 +24,9 @@ type ProxyPool struct {
 	metav1.ObjectMeta `json:"metadata,omitempty"`
 
 	Spec pool.Spec `json:"spec"`
-	// Status is what the fleet knows of the pool.
+	// Status is what the fleet knows of the pool. The object also has status.selector, for the scale subresource.
 	//
+	// +kubebuilder:pruning:PreserveUnknownFields
 	// +kubebuilder:default={observedGeneration: 0}
 	Status pool.Status `json:"status,omitzero"`
 }

@@ -46,7 +46,7 @@ func (m *mode) newCluster(r clustermode.Replica, where location, fleet string) (
 	where.rest.UserAgent = "proxyfleet/" + r.Version
 	own := cmp.Or(m.electionNamespace, where.namespace)
 	store, err := controller.New(controller.Config{REST: where.rest, Namespace: m.namespace, Fleet: c.Fleet, Logger: r.Logger,
-		ListsSecret: proxy.Key{Namespace: own, Name: m.electionID + "-lists"}})
+		Providers: r.Providers, ListsSecret: proxy.Key{Namespace: own, Name: m.electionID + "-lists"}})
 	if err != nil {
 		return c, err
 	}

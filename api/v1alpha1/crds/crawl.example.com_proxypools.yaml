@@ -572,7 +572,8 @@ spec:
           status:
             default:
               observedGeneration: 0
-            description: Status is what the fleet knows of the pool.
+            description: Status is what the fleet knows of the pool. The object also
+              has status.selector, for the scale subresource.
             properties:
               bans:
                 description: BanSeries is a series of replacements after bans.
@@ -765,6 +766,7 @@ spec:
                     type: string
                 type: object
             type: object
+            x-kubernetes-preserve-unknown-fields: true
         required:
         - spec
         type: object
@@ -776,6 +778,7 @@ spec:
     storage: true
     subresources:
       scale:
+        labelSelectorPath: .status.selector
         specReplicasPath: .spec.replicas
         statusReplicasPath: .status.replicas
       status: {}

@@ -34,6 +34,8 @@ type Mode interface {
 type Replica struct {
 	// FleetID is the identity in the FleetConfiguration, or "".
 	FleetID string
+	// Providers names all providers. It is not nil.
+	Providers []string
 	// OutsideProviders names the providers whose instances outlive the cluster.
 	OutsideProviders []string
 	// CheckedProviders has the type of each provider that is checked, by name.
