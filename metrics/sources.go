@@ -134,7 +134,9 @@ func newRecords(list func(context.Context) (proxy.Listing, error)) prometheus.Co
 	capacity := desc("lease_capacity", "Maximum concurrent leases across Ready proxies.")
 	suspect := desc("healthcheck_url_suspect_proxies",
 		"Healthy proxies whose probe URL is suspect: it refuses at least half of its proxies with one status.")
-	return readings{[]*prometheus.Desc{proxies, capacity, suspect}, func(ch chan<- prometheus.Metric) {
+	waiting := desc("proxies_waiting_since_timestamp_seconds",
+		"When the proxy that has waited longest in the phase Provisioning, Replacing or Deleting went out of service, in seconds since 1970; 0 if none waits.", "phase")
+	return readings{[]*prometheus.Desc{proxies, capacity, suspect, waiting}, func(ch chan<- prometheus.Metric) {
 		ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
 		defer cancel()
 		all, err := list(ctx)
@@ -146,6 +148,9 @@ func newRecords(list func(context.Context) (proxy.Listing, error)) prometheus.Co
 		for phase, n := range c.phases {
 			ch <- gauge(proxies, float64(n), string(phase))
 		}
+		for phase, since := range c.waiting {
+			ch <- gauge(waiting, float64(since), string(phase))
+		}
 		ch <- gauge(capacity, float64(c.leasable))
 		ch <- gauge(suspect, float64(c.suspect))
 	}}
@@ -154,15 +159,16 @@ func newRecords(list func(context.Context) (proxy.Listing, error)) prometheus.Co
 // census is what one pass over the records counts.
 type census struct {
 	phases   map[proxy.Phase]int
-	leasable int // leases that the Ready proxies allow
-	suspect  int // proxies whose probe URL is suspect
+	waiting  map[proxy.Phase]int64 // since when, in Unix time; it has only the phases that wait for a provider
+	leasable int                   // leases that the Ready proxies allow
+	suspect  int                   // proxies whose probe URL is suspect
 }
 
 func takeCensus(all proxy.Listing) census {
 	c := census{phases: map[proxy.Phase]int{
 		proxy.Pending: 0, proxy.Provisioning: 0, proxy.Probing: 0, proxy.Ready: 0,
 		proxy.Unhealthy: 0, proxy.Replacing: 0, proxy.Deleting: 0, proxy.Failed: 0,
-	}}
+	}, waiting: map[proxy.Phase]int64{proxy.Provisioning: 0, proxy.Replacing: 0, proxy.Deleting: 0}}
 	defaultLeases := proxy.Spec{}.Canonical().MaxLeases
 	for _, p := range all.All() {
 		phase := p.Status.Phase
@@ -170,6 +176,7 @@ func takeCensus(all proxy.Listing) census {
 			phase = proxy.Pending // no pass has seen it yet
 		}
 		c.phases[phase]++
+		c.noteWait(p.Status)
 		if phase == proxy.Ready && !p.Deleting && !p.Draining() {
 			c.leasable += int(cmp.Or(p.Spec.MaxLeases, defaultLeases))
 		}
@@ -178,6 +185,15 @@ func takeCensus(all proxy.Listing) census {
 		}
 	}
 	return c
+}
+
+// noteWait keeps the start of the longest wait in a phase. Unlike a count, it changes while proxies come and go.
+func (c *census) noteWait(s proxy.Status) {
+	earliest, waits := c.waiting[s.Phase]
+	provisioned, _ := s.Condition(proxy.Provisioned)
+	if since := provisioned.LastTransitionTime.Std().Unix(); waits && since > 0 && (earliest == 0 || since < earliest) {
+		c.waiting[s.Phase] = since
+	}
 }
 
 // newQueued shows the queue of each provider.

@@ -61,6 +61,28 @@ groups:
           summary: "{{ $value }} proxies of {{ $labels.instance }} cannot be created"
           description: "Provisioning failed with a permanent error. proxyfleet explain NAME says why."
 
+      - alert: DeletionStuck
+        expr: >
+          proxyfleet_proxies_waiting_since_timestamp_seconds{phase="Deleting"} > 0
+          and proxyfleet_proxies_waiting_since_timestamp_seconds == proxyfleet_proxies_waiting_since_timestamp_seconds offset 25m
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A proxy of {{ $labels.instance }} has been Deleting for 30 minutes"
+          description: "Its instance may still run, and cost money. proxyfleet get proxies -A lists it, and proxyfleet explain NAME says why."
+
+      - alert: ProvisioningStuck
+        expr: >
+          proxyfleet_proxies_waiting_since_timestamp_seconds{phase=~"Provisioning|Replacing"} > 0
+          and proxyfleet_proxies_waiting_since_timestamp_seconds == proxyfleet_proxies_waiting_since_timestamp_seconds offset 25m
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "A proxy of {{ $labels.instance }} has been {{ $labels.phase }} for 30 minutes"
+          description: "It cannot be leased, and its instance may cost money. proxyfleet get proxies -A lists it, and proxyfleet explain NAME says why."
+
       - alert: LeasesRefused
         expr: >
           sum without (outcome) (rate(proxyfleet_lease_requests_total{outcome!="granted"}[10m]))
@@ -149,6 +171,15 @@ groups:
         annotations:
           summary: "Garbage collection of provider {{ $labels.provider }} has not succeeded for an hour"
           description: "Its list or the fleet's records cannot be read. Orphans stay, and may cost money. The log says what fails."
+
+      - alert: OrphanNotDeleted
+        expr: sum without (kind, result) (increase(proxyfleet_gc_collected_total{result="error"}[30m])) > 0
+        for: 35m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Garbage collection cannot delete instances of provider {{ $labels.provider }}"
+          description: "They may cost money. proxyfleet gc names them, with the errors."
 
       - alert: GatewayFailing
         expr: |

@@ -415,6 +415,49 @@ tests:
             exp_annotations:
               summary: 'a grants no leases'
               description: 'It cannot open or write its lease log in Valkey or Redis. The log has the reason.'
+  - name: 'DeletionStuck: one proxy stays in a, others come and go in b, and none waits in c'
+    interval: 1m
+    input_series:
+      - {series: 'proxyfleet_proxies_waiting_since_timestamp_seconds{job="proxyfleet", instance="a", phase="Deleting"}', values: '1800000000x40'}
+      - {series: 'proxyfleet_proxies_waiting_since_timestamp_seconds{job="proxyfleet", instance="b", phase="Deleting"}', values: '1800000000+60x40'}
+      - {series: 'proxyfleet_proxies_waiting_since_timestamp_seconds{job="proxyfleet", instance="c", phase="Deleting"}', values: '0x40'}
+    alert_rule_test:
+      - {eval_time: 29m, alertname: DeletionStuck, exp_alerts: []}
+      - eval_time: 31m
+        alertname: DeletionStuck
+        exp_alerts:
+          - exp_labels: {job: proxyfleet, instance: a, phase: Deleting, severity: warning}
+            exp_annotations:
+              summary: 'A proxy of a has been Deleting for 30 minutes'
+              description: 'Its instance may still run, and cost money. proxyfleet get proxies -A lists it, and proxyfleet explain NAME says why.'
+  - name: 'ProvisioningStuck: one proxy stays in a, others come and go in b, and none waits in c'
+    interval: 1m
+    input_series:
+      - {series: 'proxyfleet_proxies_waiting_since_timestamp_seconds{job="proxyfleet", instance="a", phase="Provisioning"}', values: '1800000000x40'}
+      - {series: 'proxyfleet_proxies_waiting_since_timestamp_seconds{job="proxyfleet", instance="b", phase="Provisioning"}', values: '1800000000+60x40'}
+      - {series: 'proxyfleet_proxies_waiting_since_timestamp_seconds{job="proxyfleet", instance="c", phase="Provisioning"}', values: '0x40'}
+    alert_rule_test:
+      - {eval_time: 29m, alertname: ProvisioningStuck, exp_alerts: []}
+      - eval_time: 31m
+        alertname: ProvisioningStuck
+        exp_alerts:
+          - exp_labels: {job: proxyfleet, instance: a, phase: Provisioning, severity: warning}
+            exp_annotations:
+              summary: 'A proxy of a has been Provisioning for 30 minutes'
+              description: 'It cannot be leased, and its instance may cost money. proxyfleet get proxies -A lists it, and proxyfleet explain NAME says why.'
+  - name: 'OrphanNotDeleted: each sweep fails at one provider, and a single one at another'
+    interval: 1m
+    input_series:
+      - {series: 'proxyfleet_gc_collected_total{job="proxyfleet", instance="a", provider="cloud", kind="orphan", result="error"}', values: '0x9 1x9 2x9 3x9 4x9 5x9'}
+      - {series: 'proxyfleet_gc_collected_total{job="proxyfleet", instance="a", provider="lab", kind="orphan", result="error"}', values: '0x9 1x49'}
+    alert_rule_test:
+      - eval_time: 46m
+        alertname: OrphanNotDeleted
+        exp_alerts:
+          - exp_labels: {job: proxyfleet, instance: a, provider: cloud, severity: warning}
+            exp_annotations:
+              summary: 'Garbage collection cannot delete instances of provider cloud'
+              description: 'They may cost money. proxyfleet gc names them, with the errors.'
   - name: 'NoLeader: a failover, then an outage of the API server'
     interval: 1m
     input_series:
