@@ -310,7 +310,9 @@ func TestLastLeaderOutlastsOutage(t *testing.T) {
 	leader, leaderErr := NewElector(cfg)
 	cfg.Address = "b:1"
 	other, err := NewElector(cfg)
-	if err := errors.Join(leaderErr, err, leader.lock.claim(t.Context())); err != nil {
+	if err := errors.Join(leaderErr, err, leader.lock.claim(t.Context()), leader.lock.update(t.Context(), func(l *coordinationv1.Lease) {
+		l.Spec.RenewTime.Time = l.Spec.RenewTime.Add(-4 * time.Hour) // as the outage below has it
+	})); err != nil {
 		t.Fatal(err)
 	}
 	claim := func(want error) {
@@ -324,7 +326,14 @@ func TestLastLeaderOutlastsOutage(t *testing.T) {
 		seen.read, seen.renewed = seen.read.Add(-d), seen.renewed.Add(-d)
 	}
 	claim(errHeld)
+	other.publishKey(t.Context())
+	if err := leader.lock.read(t.Context()); err != nil {
+		t.Fatal(err)
+	}
 	pass(4 * time.Hour)
+	if !leader.Verify(other.Credential()) {
+		t.Error("in the outage the last leader refuses the other replica's credential")
+	}
 	current, _ := other.Leader()
 	if last, _, self := other.LastLeader(); current != "" || last != "a:1" || self {
 		t.Errorf("in the outage the leader is %q, and the last one %q (itself: %v)", current, last, self)

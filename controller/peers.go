@@ -14,7 +14,7 @@ import (
 )
 
 // A replica proves to the leader that it may write the Lease: it publishes a public key there, and signs the leader's last
-// renewal. No secret is shared or stored, and only the leader's clock decides when a credential expires.
+// renewal. No secret is shared or stored, and only the leader's later renewals make a credential expire.
 const (
 	keysAnnotation = "crawl.example.com/replica-keys" // separated by blanks, oldest first
 	maxKeys        = 32                               // a replica whose key was dropped publishes it again
@@ -41,11 +41,11 @@ func (e *Elector) publishKey(ctx context.Context) {
 	}
 }
 
-// Credential returns a value that identifies this replica to the current leader, for at most LeaseDuration, or "" if no leader is
-// known. With Verify it implements discovery.Peers.
+// Credential returns a value that identifies this replica to the last leader, or "" if none is known. It expires when
+// that has renewed its Lease for LeaseDuration, and so outlasts an outage of the API server. With Verify it implements discovery.Peers.
 func (e *Elector) Credential() string {
 	seen := e.lock.last()
-	if !seen.held() || seen.Spec.RenewTime == nil {
+	if seen.holder() == "" || seen.Spec.RenewTime == nil {
 		return ""
 	}
 	renewal := seen.Spec.RenewTime.UTC().Format(time.RFC3339)
@@ -56,8 +56,8 @@ func (e *Elector) Credential() string {
 // Verify reports whether another replica made the credential for this one, and it has not expired. The leader learns of a new
 // replica within RetryPeriod.
 func (e *Elector) Verify(credential string) bool {
-	parts := strings.SplitN(credential, " ", 3)
-	if len(parts) != 3 || !slices.Contains(e.lock.last().keys(), parts[0]) {
+	parts, seen := strings.SplitN(credential, " ", 3), e.lock.last()
+	if len(parts) != 3 || seen.Spec.RenewTime == nil || !slices.Contains(seen.keys(), parts[0]) {
 		return false
 	}
 	key, keyErr := base64.RawURLEncoding.DecodeString(parts[0])
@@ -66,5 +66,5 @@ func (e *Elector) Verify(credential string) bool {
 	if keyErr != nil || timeErr != nil || signatureErr != nil || len(key) != ed25519.PublicKeySize {
 		return false
 	}
-	return time.Since(renewal).Abs() <= e.cfg.LeaseDuration && ed25519.Verify(key, []byte(e.lock.identity+" "+parts[1]), signature)
+	return seen.Spec.RenewTime.Sub(renewal).Abs() <= e.cfg.LeaseDuration && ed25519.Verify(key, []byte(e.lock.identity+" "+parts[1]), signature)
 }
