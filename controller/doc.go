@@ -28,6 +28,11 @@
 // OwnerReferencesPermissionEnforcement, as in OpenShift, that needs the right to delete the Lease. Without it, a new installation
 // waits until the old Lease has expired.
 //
+// # Owners
+//
+// A member of a pool, or an entry of a source, names its owner in an owner reference and in the annotation crawl.example.com/declared.
+// The store restores either from the other when it writes the status of the owner. To take a proxy from its owner, remove both.
+//
 // # Labels
 //
 // The store copies attributes to labels, and lists them in the annotation crawl.example.com/attribute-labels. It skips attributes that

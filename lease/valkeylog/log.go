@@ -31,7 +31,7 @@ import (
 	"github.com/proxyfleet/fleet/lease/internal/groupcommit"
 )
 
-// ErrFenced means that another process has taken the log over, because this one had not written for a term.
+// ErrFenced means that another process has taken the log over, because this one had offered it or not written for a term.
 var ErrFenced = errors.New("valkeylog: another process has taken the log over")
 
 var (
