@@ -100,7 +100,7 @@ func (r *replica) join(ctx context.Context) (err error) {
 // describe returns what the cluster mode needs to know of the replica.
 func (r *replica) describe() clustermode.Replica {
 	_, address, _ := strings.Cut(r.apiServer.URL(), "://")
-	d := clustermode.Replica{FleetID: r.configuration.FleetID, Providers: []string{}, CheckedProviders: map[string]string{}, Address: address,
+	d := clustermode.Replica{FleetID: r.configuration.FleetID, CheckedProviders: map[string]string{}, Address: address,
 		Version: version(), Logger: r.log, TracerProvider: r.spans}
 	for _, p := range r.configuration.Providers {
 		d.Providers = append(d.Providers, p.Name)

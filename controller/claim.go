@@ -36,7 +36,7 @@ func (s *Store) reportsTooEarly(p *proxy.Proxy) bool {
 // pool it is after kubectl replace has dropped the claim.
 func (ps *pools) declines(w *wire, p *pool.Pool) (declines, silently bool) {
 	c := ps.cfg
-	if c.Fleet == "" || c.Providers == nil || slices.Contains(c.Providers, p.Spec.Template.Provider) || w.Annotations[FleetAnnotation] != "" || p.Deleting {
+	if c.Fleet == "" || ps.hasProvider(p.Spec.Template.Provider) || w.Annotations[FleetAnnotation] != "" || p.Deleting {
 		return false, false
 	}
 	members := ps.store.indexed(byOwner, p.Namespace, p.MemberSource())

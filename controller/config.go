@@ -26,9 +26,6 @@ type Config struct {
 	// Fleet is the identity of the fleet. The store hides proxies whose [FleetAnnotation] names another fleet. Defaults to none:
 	// all proxies are visible.
 	Fleet string
-	// Providers are the names of the fleet's providers. Unless it is nil, the fleet does not claim a new pool with another provider,
-	// so that a second fleet can. Defaults to nil.
-	Providers []string
 	// ListsSecret names the Secret in which leaders keep the last good list of each ProxySource. The store needs the rights to get
 	// and update it, and to create it if it does not exist. Defaults to none: the lists are only in the memory of the leader.
 	ListsSecret proxy.Key

@@ -22,13 +22,22 @@ var _ pool.Members = (*Store)(nil)
 // it logs one warning and their reads fail; the proxies are not affected.
 func (s *Store) Pools() pool.Declarer {
 	s.pools.want()
-	return &pools{s.pools, s}
+	return &pools{s.pools, s, func(string) bool { return true }}
+}
+
+// PoolsFor is like [Store.Pools] for a fleet with these providers. It does not claim a new pool with another one, so that a second
+// fleet can.
+func (s *Store) PoolsFor(providers ...string) pool.Declarer {
+	s.pools.want()
+	providers = slices.Clone(providers)
+	return &pools{s.pools, s, func(name string) bool { return slices.Contains(providers, name) }}
 }
 
 // pools is a [pool.Declarer] whose records are ProxyPool objects.
 type pools struct {
 	*owners
-	store *Store
+	store       *Store
+	hasProvider func(name string) bool
 }
 
 func (ps *pools) Get(_ context.Context, k proxy.Key) (*pool.Pool, error) {

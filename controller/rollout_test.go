@@ -25,10 +25,10 @@ import (
 
 // runFleet runs a whole fleet over the cluster until the test ends. Its one provider has the name of the fleet.
 func runFleet(t *testing.T, c *cluster.Cluster, name string) {
-	store, _ := runStore(t, Config{REST: restOf(t, c.Kubeconfig()), Fleet: name, Providers: []string{name}})
+	store, _ := runStore(t, Config{REST: restOf(t, c.Kubeconfig()), Fleet: name})
 	var backend providertest.Memory
 	s, err := service.New(service.Config{
-		Fleet: name, Store: store, Pools: store.Pools(), ProxySources: store.ProxySources(),
+		Fleet: name, Store: store, Pools: store.PoolsFor(name), ProxySources: store.ProxySources(),
 		Providers: []provider.Config{{Name: name, Type: "memory"}},
 		ProviderTypes: map[string]provider.Constructor{"memory": func(provider.Environment, json.RawMessage) (provider.Provider, error) {
 			return backend.Open(name), nil

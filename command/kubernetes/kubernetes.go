@@ -46,11 +46,11 @@ func (m *mode) newCluster(r clustermode.Replica, where location, fleet string) (
 	where.rest.UserAgent = "proxyfleet/" + r.Version
 	own := cmp.Or(m.electionNamespace, where.namespace)
 	store, err := controller.New(controller.Config{REST: where.rest, Namespace: m.namespace, Fleet: c.Fleet, Logger: r.Logger,
-		Providers: r.Providers, ListsSecret: proxy.Key{Namespace: own, Name: m.electionID + "-lists"}})
+		ListsSecret: proxy.Key{Namespace: own, Name: m.electionID + "-lists"}})
 	if err != nil {
 		return c, err
 	}
-	c.Store, c.Pools, c.ProxySources = store, store.Pools(), store.ProxySources()
+	c.Store, c.Pools, c.ProxySources = store, store.PoolsFor(r.Providers...), store.ProxySources()
 	if m.namespace == "" { // ProviderHealth objects are cluster-scoped
 		c.Checks, err = controller.NewHealthWriter(controller.HealthConfig{REST: where.rest, Types: r.CheckedProviders, Fleet: c.Fleet, Logger: r.Logger})
 		if err != nil {

@@ -34,7 +34,7 @@ type Mode interface {
 type Replica struct {
 	// FleetID is the identity in the FleetConfiguration, or "".
 	FleetID string
-	// Providers names all providers. It is not nil.
+	// Providers names all providers.
 	Providers []string
 	// OutsideProviders names the providers whose instances outlive the cluster.
 	OutsideProviders []string
