@@ -22,7 +22,7 @@
 // Each part owns some state of one request, and has no pointer to the route.
 //
 //	attempts      the attempts so far, and how many retries are left
-//	hedge         races a slow or silent attempt against another, and takes the first page
+//	race          runs a late or silent attempt beside another, and takes the first page; its rules are in hedge.go
 //	verdicts      applies what the judge has found, and sends its canary requests
 //	affinity      keeps a sticky session at its address, or moves it from a dead one
 //	record        counts the request

@@ -20,7 +20,7 @@ type sending struct{ granted, sent time.Time }
 
 // sendGate decides when an attempt that has its connection may write its request. It implements [upstream.Hooks].
 //
-// The attempt needs a permit of the [hedge]. It then keeps the interval of a paced proxy between the moments at which requests are
+// The attempt needs a permit of the [race]. It then keeps the interval of a paced proxy between the moments at which requests are
 // sent. The store keeps that between grants, but a request that had to connect first would arrive together with the next ones.
 type sendGate struct {
 	attempt *attempt
