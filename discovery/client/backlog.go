@@ -33,6 +33,14 @@ func (n notice) call() call {
 	return call{method: http.MethodPost, path: path + "/report", body: n.report}
 }
 
+// deliver sends a notice, with the fields of its report that the server knows.
+func (d *dialect) deliver(n notice, send func(call) error) error {
+	return d.report.send(n.report, func(known wire.ReportRequest) error {
+		n.report = known
+		return send(n.call())
+	})
+}
+
 // notify sends a notice, and adds it to the backlog if the server is unavailable.
 func (c *Client) notify(ctx context.Context, n notice) error {
 	err := c.dialect.deliver(n, func(k call) error { return c.do(ctx, k) })

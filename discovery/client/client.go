@@ -109,7 +109,7 @@ func New(c Config) (*Client, error) {
 	if err := c.validate(); err != nil {
 		return nil, err
 	}
-	client := &Client{cfg: c.withDefaults(), dialect: new(dialect), abandoned: new(tasks), life: newLife(c)}
+	client := &Client{cfg: c.withDefaults(), dialect: newDialect(), abandoned: new(tasks), life: newLife(c)}
 	client.backlog = &backlog{send: client.once, dialect: client.dialect}
 	client.history = protocol.NewQueue(client.sendHistory, client.redeliver)
 	return client, nil

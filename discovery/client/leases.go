@@ -74,24 +74,12 @@ func (c *Client) awaitGrant(ctx context.Context, r lease.Request) (lease.Grant, 
 }
 
 // acquireCompatibly asks without the fields that the server does not know. It drops the newest first.
-func (c *Client) acquireCompatibly(ctx context.Context, r lease.Request) (lease.Grant, error) {
-	for {
-		r = c.dialect.translateRequest(r)
-		switch grant, err := c.acquire(ctx, r, nil); {
-		case !refusesField(err):
-			return grant, err
-		case r.Client != "":
-			c.dialect.client.refuse()
-		case r.Follows != "":
-			c.dialect.follows.refuse()
-		case r.Stay > 0:
-			c.dialect.stay.refuse()
-		case len(r.Exclude) > 0, r.Spread:
-			c.dialect.exclude.refuse()
-		default:
-			return grant, err
-		}
-	}
+func (c *Client) acquireCompatibly(ctx context.Context, r lease.Request) (grant lease.Grant, err error) {
+	err = c.dialect.request.send(r, func(known lease.Request) (err error) {
+		grant, err = c.acquire(ctx, known, nil)
+		return err
+	})
+	return grant, err
 }
 
 // acquire asks once, and waits as long as a server allows.

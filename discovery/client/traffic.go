@@ -34,54 +34,19 @@ func (c *Client) AddTraffic(ctx context.Context, b traffic.Batch) error {
 }
 
 // DeliverTraffic implements [traffic.ReceiptSink].
-func (c *Client) DeliverTraffic(ctx context.Context, b traffic.Batch) (traffic.Receipt, error) {
-	older := withoutDetails(b)
-	detailed := !slices.Equal(older.Entries, b.Entries) || !slices.Equal(older.Observations, b.Observations)
-	if detailed && c.dialect.details.known() {
-		receipt, err := c.postTraffic(ctx, b)
-		if !refusesField(err) {
-			return receipt, err
+func (c *Client) DeliverTraffic(ctx context.Context, b traffic.Batch) (receipt traffic.Receipt, err error) {
+	hasCountry := func(e traffic.Entry) bool { return e.Country != "" }
+	err = c.dialect.traffic.send(b, func(known traffic.Batch) (err error) {
+		if len(known.Entries)+len(known.Observations) == 0 && len(b.Observations) > 0 { // the server knows nothing of what there is to tell
+			return nil
 		}
-		c.dialect.details.refuse()
-	}
-	return c.deliverWithoutDetails(ctx, older)
-}
-
-// withoutDetails returns a batch that a server of 0.6.0 accepts.
-func withoutDetails(b traffic.Batch) traffic.Batch {
-	b.Entries, b.Observations = slices.Clone(b.Entries), slices.Clone(b.Observations)
-	for i := range b.Entries {
-		c := &b.Entries[i].Counts
-		c.Assets = 0
-		c.Reported = 0
-		c.FailedAtSite = 0
-		c.FailedAtProxy = 0
-	}
-	for i := range b.Observations {
-		b.Observations[i].Host = ""
-		b.Observations[i].Suspect.OfProxy = false
-	}
-	return b
-}
-
-func (c *Client) deliverWithoutDetails(ctx context.Context, b traffic.Batch) (traffic.Receipt, error) {
-	if !slices.ContainsFunc(b.Entries, func(e traffic.Entry) bool { return e.Country != "" }) {
-		return c.deliverWithoutCountries(ctx, b)
-	}
-	if c.dialect.country.known() {
-		receipt, err := c.postTraffic(ctx, b)
-		if !refusesField(err) {
-			return receipt, err
+		receipt, err = c.postTraffic(ctx, known)
+		if slices.ContainsFunc(b.Entries, hasCountry) && !slices.ContainsFunc(known.Entries, hasCountry) {
+			receipt = forEachCountry(receipt, b.Entries)
 		}
-		c.dialect.country.refuse()
-	}
-	older := b
-	older.Entries = slices.Clone(b.Entries)
-	for i := range older.Entries {
-		older.Entries[i].Country = ""
-	}
-	receipt, err := c.deliverWithoutCountries(ctx, older)
-	return forEachCountry(receipt, b.Entries), err
+		return err
+	})
+	return receipt, err
 }
 
 // forEachCountry extends what an older server has said of a proxy to the entries with a country.
@@ -95,23 +60,6 @@ func forEachCountry(r traffic.Receipt, entries []traffic.Entry) traffic.Receipt 
 		}
 	}
 	return r
-}
-
-func (c *Client) deliverWithoutCountries(ctx context.Context, b traffic.Batch) (traffic.Receipt, error) {
-	if c.dialect.observations.known() {
-		receipt, err := c.postTraffic(ctx, b)
-		if !refusesField(err) {
-			return receipt, err
-		}
-		c.dialect.observations.refuse()
-	}
-	if b.Entries, b.Observations = slices.Clone(b.Entries), nil; len(b.Entries) == 0 {
-		return traffic.Receipt{}, nil
-	}
-	for i := range b.Entries {
-		b.Entries[i].Pageless = 0
-	}
-	return c.postTraffic(ctx, b)
 }
 
 func (c *Client) postTraffic(ctx context.Context, b traffic.Batch) (traffic.Receipt, error) {
