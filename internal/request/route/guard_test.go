@@ -19,7 +19,7 @@ type hollowStore struct {
 // The tests of package leasehttp have the calls that a transport makes.
 func TestStoreOfAGatewayIsGuarded(t *testing.T) {
 	store, ctx := guardStore(Config{Store: hollowStore{}, Gateway: true}, nil), t.Context()
-	has := abilitiesOf(store)
+	has := store.abilities()
 	_, acquired := store.Acquire(ctx, lease.Request{})
 	_, admitted := has.pacer.Admit(ctx, "", "", 0)
 	_, delivered := has.sink.(traffic.ReceiptSink).DeliverTraffic(ctx, traffic.Batch{})
