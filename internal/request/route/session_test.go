@@ -3,6 +3,7 @@ package route_test
 import (
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync"
 	"testing"
@@ -370,5 +371,29 @@ func TestAnotherProcessGetsTheProxyOfASession(t *testing.T) {
 		f.equal("proxy", g.Leases[0].Proxy.Name, "a")
 		f.equal("leases", f.openLeases(), 2)
 		testenv.Check(f, f.store.Release(f.Context(), g.Leases[0].ID))
+	})
+}
+
+func TestSessionsLeaveAllProxiesWhoseBlockPagesAreReported(t *testing.T) {
+	run(t, false, func(f *rig) {
+		const blocked = "abc"
+		for _, name := range strings.Split("abcdefgh", "") {
+			f.working(name)
+		}
+		reports := 0
+		for page := range 20 {
+			for session := range 8 {
+				way := f.begin(shop(fmt.Sprint(session)))
+				resp, err := way.RoundTrip(httptest.NewRequestWithContext(f.Context(), http.MethodGet, fmt.Sprintf("http://shop.test/%d-%d", session, page), nil))
+				testenv.Check(f, err)
+				resp.Body.Close()
+				if strings.Contains(blocked, way.Lease().Proxy.Name) {
+					reports++
+					route.ReportBlocked(resp)
+				}
+				advance(60 * time.Millisecond)
+			}
+		}
+		f.equal(fmt.Sprint(reports, " block pages are at most one for each pair of blocked session and proxy"), reports <= 3*len(blocked), true)
 	})
 }
