@@ -1,4 +1,4 @@
-package fleet
+package library
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/proxyfleet/fleet"
 	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/proxy"
@@ -35,7 +36,7 @@ func TestManyProxiesOnSlowDisk(t *testing.T) {
 			records[i].Spec = proxy.Spec{Mode: proxy.External, Endpoint: &proxy.Endpoint{Scheme: proxy.HTTP, Host: "192.0.2.7", Port: 3128}}.Canonical()
 		}
 		store := proxy.NewMemory(proxy.MemoryConfig{Journal: slowDisk{}, Records: records})
-		f, err := New(Config{Fleet: "test", Store: store, ExternalWorkers: 256, Health: health.Config{Prober: passingProber{}}})
+		f, err := fleet.New(fleet.Config{Fleet: "test", Store: store, ExternalWorkers: 256, Health: health.Config{Prober: passingProber{}}})
 		if err != nil {
 			t.Fatal(err)
 		}

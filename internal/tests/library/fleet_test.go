@@ -1,4 +1,4 @@
-package fleet
+package library
 
 import (
 	"context"
@@ -14,6 +14,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/proxyfleet/fleet"
 	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/internal/testbed/double"
@@ -24,14 +25,14 @@ import (
 )
 
 func TestNewTellsAllProblems(t *testing.T) {
-	_, err := New(Config{
+	_, err := fleet.New(fleet.Config{
 		Fleet:        "No Such Name",
 		Providers:    map[string]provider.Provider{"empty": nil},
 		MaxInstances: map[string]int{"nowhere": 3, "empty": -1},
 		HealthCheck:  proxy.HealthCheck{URL: "ftp://x"},
 		Health:       health.Config{Workers: -1},
 		Lease:        lease.Config{MaxTTL: -time.Second},
-		Intervals:    Intervals{Call: -1, FirstRetry: time.Hour},
+		Intervals:    fleet.Intervals{Call: -1, FirstRetry: time.Hour},
 	})
 	if err == nil {
 		t.Fatal("no error")
@@ -45,12 +46,12 @@ func TestNewTellsAllProblems(t *testing.T) {
 }
 
 func TestNewRefusesAPartThatIsSetTwice(t *testing.T) {
-	for field, c := range map[string]Config{
+	for field, c := range map[string]fleet.Config{
 		"Prober":      {Prober: health.HTTPProber{}, Health: health.Config{Prober: health.HTTPProber{}}},
 		"LeasePolicy": {LeasePolicy: lease.Spread{}, Lease: lease.Config{Policy: lease.Spread{}}},
 	} {
 		c.Fleet, c.Store = "test", proxy.NewMemory(proxy.MemoryConfig{})
-		_, err := New(c)
+		_, err := fleet.New(c)
 		if e, ok := errors.AsType[*proxy.FieldError](err); !ok || e.Field != field {
 			t.Errorf("got %v, want an error about %s", err, field)
 		}
@@ -62,7 +63,7 @@ func TestNewValidatesIdentity(t *testing.T) {
 		"a": true, "crawl-1": true, strings.Repeat("x", 63): true,
 		"": false, "Crawl": false, "a_b": false, "a b": false, "a\n": false, strings.Repeat("x", 64): false,
 	} {
-		_, err := New(Config{Fleet: identity, Store: proxy.NewMemory(proxy.MemoryConfig{})})
+		_, err := fleet.New(fleet.Config{Fleet: identity, Store: proxy.NewMemory(proxy.MemoryConfig{})})
 		if ok := err == nil; ok != want {
 			t.Errorf("%q: %v", identity, err)
 		}
@@ -72,7 +73,7 @@ func TestNewValidatesIdentity(t *testing.T) {
 // TestNewStartsNothing: a bubble does not end while a goroutine of it is left.
 func TestNewStartsNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f, err := New(Config{Fleet: "test", Store: proxy.NewMemory(proxy.MemoryConfig{})})
+		f, err := fleet.New(fleet.Config{Fleet: "test", Store: proxy.NewMemory(proxy.MemoryConfig{})})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -84,7 +85,7 @@ func TestNewStartsNothing(t *testing.T) {
 
 // site is a fleet that runs in a bubble, with a backend in memory and a scripted prober.
 type site struct {
-	*Fleet
+	*fleet.Fleet
 	t       *testing.T
 	secrets *double.Secrets
 	store   *proxy.Memory
@@ -99,10 +100,10 @@ type site struct {
 	sickFor time.Duration // how long a failing probe takes
 }
 
-func newSite(t *testing.T, change func(*Config)) *site {
+func newSite(t *testing.T, change func(*fleet.Config)) *site {
 	s := &site{t: t, secrets: &double.Secrets{}, backend: &providertest.Memory{}, log: &double.Log{}, done: make(chan error, 1), sick: map[string]bool{}}
 	s.store = proxy.NewMemory(proxy.MemoryConfig{Fleet: "test", Secrets: s.secrets})
-	cfg := Config{
+	cfg := fleet.Config{
 		Fleet: "test", Store: s.store, Providers: map[string]provider.Provider{"memory": s.backend.Open("test")},
 		Health: health.Config{Prober: health.ProberFunc(s.probe)},
 		Logger: slog.New(slog.NewTextHandler(s.log, &slog.HandlerOptions{Level: slog.LevelDebug})),
@@ -111,7 +112,7 @@ func newSite(t *testing.T, change func(*Config)) *site {
 		change(&cfg)
 	}
 	var err error
-	if s.Fleet, err = New(cfg); err != nil {
+	if s.Fleet, err = fleet.New(cfg); err != nil {
 		t.Fatal(err)
 	}
 	return s
@@ -340,7 +341,7 @@ func TestFleetRotates(t *testing.T) {
 func TestFleetHealth(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var hurried []string
-		s := newSite(t, func(c *Config) {
+		s := newSite(t, func(c *fleet.Config) {
 			c.Lease.Failed = func(key string) { hurried = append(hurried, key) }
 			c.HealthCheck.FailureThreshold = 2
 		}).run()
@@ -386,7 +387,7 @@ func TestRestart(t *testing.T) {
 		s.declare("one", proxy.Spec{Provider: "memory"})
 		before := s.untilReady("one", 3128)
 		s.ends()
-		again := newSite(t, func(c *Config) {
+		again := newSite(t, func(c *fleet.Config) {
 			c.Store, c.Providers["memory"] = s.store, s.backend.Open("test")
 		}).run()
 		synctest.Wait()
@@ -430,7 +431,7 @@ func TestRunEndsInOrder(t *testing.T) {
 			j.note("create ends")
 			return provider.Instance{}, provider.Interrupted(ctx, "create")
 		}}
-		s := newSite(t, func(c *Config) {
+		s := newSite(t, func(c *fleet.Config) {
 			c.Providers["hung"] = wrapper{runner{hung, func(ctx context.Context) error {
 				j.note("provider begins")
 				<-ctx.Done()
@@ -451,7 +452,7 @@ func TestRunEndsInOrder(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if c, _ := p.Status.Condition(proxy.Provisioned); c.Reason != ReasonProvisioning || c.Message != "" {
+		if c, _ := p.Status.Condition(proxy.Provisioned); c.Reason != fleet.ReasonProvisioning || c.Message != "" {
 			t.Errorf("what was given up is in the condition: %+v", c)
 		}
 	})
@@ -467,19 +468,19 @@ func (s lostWatch) Watch(context.Context, func(proxy.Key)) error { return s.err 
 
 func TestRunFails(t *testing.T) {
 	errBroken := errors.New("the lights went out")
-	fails := func(err error) func(*Config) {
-		return func(c *Config) {
+	fails := func(err error) func(*fleet.Config) {
+		return func(c *fleet.Config) {
 			c.Providers["broken"] = runner{&cloud{}, func(context.Context) error {
 				time.Sleep(time.Minute)
 				return err
 			}}
 		}
 	}
-	watches := func(err error) func(*Config) {
-		return func(c *Config) { c.Store = lostWatch{proxy.NewMemory(proxy.MemoryConfig{}), err} }
+	watches := func(err error) func(*fleet.Config) {
+		return func(c *fleet.Config) { c.Store = lostWatch{proxy.NewMemory(proxy.MemoryConfig{}), err} }
 	}
 	for name, test := range map[string]struct {
-		change func(*Config)
+		change func(*fleet.Config)
 		err    error
 		text   string
 	}{
@@ -521,7 +522,7 @@ func TestRunEnds(t *testing.T) {
 	for name, make := range contexts {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newSite(t, func(c *Config) {
+				s := newSite(t, func(c *fleet.Config) {
 					c.Providers["own"] = runner{&cloud{}, func(ctx context.Context) error {
 						<-ctx.Done()
 						return fmt.Errorf("own: %w", ctx.Err())
@@ -559,7 +560,7 @@ func (s slowWatch) Watch(ctx context.Context, fn func(proxy.Key)) error {
 func TestReady(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		deliver := make(chan proxy.Key)
-		s := newSite(t, func(c *Config) {
+		s := newSite(t, func(c *fleet.Config) {
 			c.Store = slowWatch{c.Store.(*proxy.Memory), deliver}
 			c.Providers["memory"] = &cloud{create: func(ctx context.Context, _ provider.Request) (provider.Instance, error) {
 				<-ctx.Done() // providers do not matter
@@ -611,7 +612,7 @@ func (h *hanging) Get(ctx context.Context, r provider.Ref) (provider.Instance, e
 func TestUnhealthyIsNotLeased(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cloud := &hanging{}
-		s := newSite(t, func(c *Config) {
+		s := newSite(t, func(c *fleet.Config) {
 			cloud.Provider = c.Providers["memory"]
 			c.Providers["memory"], c.Intervals.Call = cloud, 24*time.Hour
 		}).run()
@@ -622,7 +623,8 @@ func TestUnhealthyIsNotLeased(t *testing.T) {
 			for range 300 {
 				time.Sleep(time.Second)
 				synctest.Wait()
-				if got, _ := s.engine.Snapshot("default/one", was.Status.Instance.Incarnation); got.Verdict == want {
+				if s.explain().Verdict == want {
+					synctest.Wait() // Explain has waited for the provider
 					return
 				}
 			}
@@ -689,7 +691,7 @@ func TestNothingIsDeletedWhileItIsOffered(t *testing.T) {
 				var s *site
 				var deleted time.Time
 				var store *deafWatch
-				s = newSite(t, func(c *Config) {
+				s = newSite(t, func(c *fleet.Config) {
 					store = &deafWatch{Memory: c.Store.(*proxy.Memory)}
 					c.Store = store
 					c.Providers["memory"] = witness{c.Providers["memory"], func() {
@@ -716,17 +718,28 @@ func TestNothingIsDeletedWhileItIsOffered(t *testing.T) {
 	}
 }
 
+// phantomStore has every record for a caller whose context has its zero value as a key, so that Explain shows a removed proxy too.
+type phantomStore struct{ proxy.Store }
+
+func (s phantomStore) Get(ctx context.Context, k proxy.Key) (*proxy.Proxy, error) {
+	if ctx.Value(phantomStore{}) != nil {
+		return &proxy.Proxy{Key: k}, nil
+	}
+	return s.Store.Get(ctx, k)
+}
+
 // TestQueuePassesForgotten: the queue drops its data about a removed record, whenever a pass notices the removal.
 func TestQueuePassesForgotten(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newSite(t, nil).run()
+		s := newSite(t, func(c *fleet.Config) { c.Store = phantomStore{c.Store} }).run()
 		for i := range 20 {
 			s.declare(fmt.Sprintf("p%d", i), proxy.Spec{Provider: "memory"})
 		}
 		time.Sleep(10 * time.Minute)
 		remembered := func() (n int) {
 			for i := range 20 {
-				if s.scheduler.LastPass(proxy.Key{Namespace: "default", Name: fmt.Sprintf("p%d", i)}) != nil {
+				key := proxy.Key{Namespace: "default", Name: fmt.Sprintf("p%d", i)}
+				if e, _ := s.Explain(context.WithValue(t.Context(), phantomStore{}, true), key); e.Pass != nil {
 					n++
 				}
 			}

@@ -1,4 +1,4 @@
-package fleet
+package library
 
 import (
 	"context"
@@ -13,14 +13,16 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/proxyfleet/fleet"
 	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
+	"github.com/proxyfleet/fleet/reconcile"
 )
 
 // explain explains the proxy one.
-func (s *site) explain() Explanation {
+func (s *site) explain() fleet.Explanation {
 	s.t.Helper()
 	e, err := s.Explain(s.t.Context(), one)
 	if err != nil {
@@ -150,20 +152,24 @@ func otherPort(p *proxy.Proxy)    { p.Spec.Port = 8080 }
 func deleting(p *proxy.Proxy)     { p.Deleting = true }
 func neverCreated(p *proxy.Proxy) { p.Status.Instance.Incarnation = "" }
 
+// siteWith returns a site whose store has one record.
+func siteWith(t *testing.T, p *proxy.Proxy) *site {
+	return newSite(t, func(c *fleet.Config) {
+		c.Store = proxy.NewMemory(proxy.MemoryConfig{Records: []proxy.Record{{Proxy: *p}}})
+	})
+}
+
 // TestExplainBackoff: a failed attempt is retried after a backoff, or at once after an edit.
 func TestExplainBackoff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newSite(t, nil)
 		p := readyRecord(neverCreated, func(p *proxy.Proxy) { p.Spec.Provider, p.Status.Instance.Provider = "memory", "memory" })
-		p.Status.Instance.Hash = s.reconciler.Hasher.Hash(p.UID, p.Spec, proxy.Inputs{})
+		p.Status.Instance.Hash = reconcile.NewHasher("test").Hash(p.UID, p.Spec, proxy.Inputs{})
 		p.Status.Instance.Retry = proxy.At(t0.Add(10 * time.Minute))
-		s.cfg.Store = proxy.NewMemory(proxy.MemoryConfig{Records: []proxy.Record{{Proxy: *p}}})
-		if e := s.explain(); !e.Backoff.Equal(p.Status.Instance.Retry.Std()) || !errors.Is(e.Observed.Err, provider.ErrNotFound) {
+		if e := siteWith(t, p).explain(); !e.Backoff.Equal(p.Status.Instance.Retry.Std()) || !errors.Is(e.Observed.Err, provider.ErrNotFound) {
 			t.Errorf("backoff until %v and observed %+v, want until %v", e.Backoff, e.Observed, p.Status.Instance.Retry)
 		}
 		p.Spec.Port = 8080
-		s.cfg.Store = proxy.NewMemory(proxy.MemoryConfig{Records: []proxy.Record{{Proxy: *p}}})
-		if e := s.explain(); !e.Backoff.IsZero() {
+		if e := siteWith(t, p).explain(); !e.Backoff.IsZero() {
 			t.Errorf("after an edit: backoff until %v", e.Backoff)
 		}
 	})
@@ -193,7 +199,7 @@ func TestExplainOutdated(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := &cloud{get: func(context.Context) (provider.Instance, error) { return test.answers, test.err }}
-				s := newSite(t, func(cfg *Config) {
+				s := newSite(t, func(cfg *fleet.Config) {
 					cfg.Store = proxy.NewMemory(proxy.MemoryConfig{Records: []proxy.Record{{Proxy: *test.record}}})
 					cfg.Providers["cloud"] = c
 				})
@@ -226,7 +232,7 @@ func (d *deaf) Get(ctx context.Context, ref provider.Ref) (provider.Instance, er
 func TestExplainHangs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var d *deaf
-		s := newSite(t, func(c *Config) {
+		s := newSite(t, func(c *fleet.Config) {
 			d = &deaf{Provider: c.Providers["memory"]}
 			c.Providers["memory"] = d
 		}).run()
@@ -272,10 +278,7 @@ func TestExplainHangs(t *testing.T) {
 
 // TestExplainUnknownProvider: an instance whose provider left the configuration.
 func TestExplainUnknownProvider(t *testing.T) {
-	s := newSite(t, nil)
-	p := readyRecord()
-	s.cfg.Store = proxy.NewMemory(proxy.MemoryConfig{Records: []proxy.Record{{Proxy: *p}}})
-	if e := s.explain(); e.Observed == nil || e.Observed.Err == nil || !strings.Contains(e.Observed.Err.Error(), `"cloud"`) || e.Problem == nil {
+	if e := siteWith(t, readyRecord()).explain(); e.Observed == nil || e.Observed.Err == nil || !strings.Contains(e.Observed.Err.Error(), `"cloud"`) || e.Problem == nil {
 		t.Errorf("%+v", e)
 	}
 }

@@ -1,4 +1,4 @@
-package fleet
+package library
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/proxyfleet/fleet"
 	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/proxy"
@@ -61,7 +62,7 @@ func delayRead(d time.Duration) func(context.Context) error {
 
 func onDatabase(t *testing.T) (*site, *database) {
 	db := &database{}
-	return newSite(t, func(c *Config) {
+	return newSite(t, func(c *fleet.Config) {
 		db.Store = c.Store
 		c.Store = db
 		c.HealthCheck = proxy.HealthCheck{Interval: proxy.Duration(5 * time.Second), FailureThreshold: 1}
@@ -180,7 +181,7 @@ func TestLoginsChangeWhileRunning(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		logins := new(proxy.Logins)
 		store := proxy.NewMemory(proxy.MemoryConfig{Secrets: logins})
-		s := newSite(t, func(c *Config) { c.Store = store }).run()
+		s := newSite(t, func(c *fleet.Config) { c.Store = store }).run()
 		s.store = store
 		spec := atPort(1)
 		spec.Credentials = logins.Set(one, "user", "old")
@@ -200,9 +201,9 @@ func TestLoginsChangeWhileRunning(t *testing.T) {
 }
 
 func TestWrapperThatHidesInterfacesIsLogged(t *testing.T) {
-	type opaque struct{ Provider }
+	type opaque struct{ fleet.Provider }
 	for name, c := range map[string]struct {
-		provider Provider
+		provider fleet.Provider
 		warns    bool
 	}{
 		"with Unwrap":        {wrapper{runner{}}, false},
@@ -210,7 +211,7 @@ func TestWrapperThatHidesInterfacesIsLogged(t *testing.T) {
 		"without Unwrap":     {&opaque{runner{}}, true},
 		"between decorators": {wrapper{opaque{wrapper{runner{}}}}, true},
 	} {
-		s := newSite(t, func(cfg *Config) { cfg.Providers["memory"] = c.provider })
+		s := newSite(t, func(cfg *fleet.Config) { cfg.Providers["memory"] = c.provider })
 		if strings.Contains(s.log.String(), "Runner") != c.warns {
 			t.Errorf("%s: the log is %q", name, s.log)
 		}

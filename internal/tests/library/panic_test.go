@@ -1,4 +1,4 @@
-package fleet_test
+package library
 
 import (
 	"context"
@@ -8,9 +8,9 @@ import (
 
 	"github.com/proxyfleet/fleet"
 	"github.com/proxyfleet/fleet/gc"
-	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/internal/panics"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
+	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/provider/providertest"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -20,12 +20,13 @@ type hollowProvider struct{ fleet.Provider }
 
 // Package service tests each callback. These tests are for the programs that assemble a fleet themselves.
 func TestProviderThatPanicsLeavesOtherProxiesAlone(t *testing.T) {
-	synctest.Test(t, func(*testing.T) {
-		f, stop := run(fleet.Config{Fleet: "crawl", Store: storeOf(fleet.Spec{Provider: "hollow"}, external("192.0.2.1")),
-			Prober: health.ProberFunc(pass), Providers: map[string]fleet.Provider{"hollow": hollowProvider{}}})
-		defer stop()
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t, func(c *fleet.Config) { c.Providers["hollow"] = hollowProvider{} }).run()
+		s.declare("hollow", proxy.Spec{Provider: "hollow"})
+		s.declare("bought", proxy.Spec{Mode: proxy.External, Endpoint: &proxy.Endpoint{Scheme: proxy.HTTP, Host: "192.0.2.1", Port: 3128}})
 		time.Sleep(time.Minute)
-		acquire(f, 1)
+		_, err := s.Leases().Acquire(t.Context(), lease.Request{Wait: time.Minute})
+		testenv.Check(t, err)
 	})
 }
 

@@ -1,4 +1,4 @@
-package fleet
+package library
 
 import (
 	"testing"
@@ -8,6 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"github.com/proxyfleet/fleet"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -16,7 +17,7 @@ import (
 func TestLogOfEvents(t *testing.T) {
 	testenv.Simulation(t)
 	synctest.Test(t, func(t *testing.T) {
-		s := newSite(t, func(c *Config) { c.MaxInstances = map[string]int{"memory": 1} }).run()
+		s := newSite(t, func(c *fleet.Config) { c.MaxInstances = map[string]int{"memory": 1} }).run()
 		then := func(what string, want ...string) {
 			t.Helper()
 			time.Sleep(10 * time.Minute)

@@ -1,4 +1,4 @@
-package fleet
+package library
 
 import (
 	"context"
@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/proxyfleet/fleet"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -18,7 +19,7 @@ var t0 = time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC)
 var one = proxy.Key{Namespace: "default", Name: "one"}
 
 // hasher hashes for all tests of this package; it may be used concurrently, and its cache saves time.
-var hasher = NewHasher("test")
+var hasher = fleet.NewHasher("test")
 
 // journal records events in order.
 type journal struct {

@@ -1,4 +1,4 @@
-package fleet
+package library
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/proxyfleet/fleet"
 	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
@@ -48,7 +49,7 @@ func TestIdleListedProxyCostsUnder50MBAMonth(t *testing.T) {
 	testenv.Simulation(t)
 	const bytesPerRequest = 8_000 // with a TLS handshake
 	synctest.Test(t, func(t *testing.T) {
-		s := newSite(t, func(c *Config) { c.ExitURL = "https://ip.example/" }).run() // which fails, and so follows each probe
+		s := newSite(t, func(c *fleet.Config) { c.ExitURL = "https://ip.example/" }).run() // which fails, and so follows each probe
 		s.list(1, nil)
 		time.Sleep(4 * time.Hour)
 		first := s.probed()
@@ -72,7 +73,7 @@ func TestOtherProbesAreNotSpared(t *testing.T) {
 			return s
 		},
 		"interval of the fleet": func(t *testing.T) *site {
-			s := newSite(t, func(c *Config) { c.HealthCheck = every30s }).run()
+			s := newSite(t, func(c *fleet.Config) { c.HealthCheck = every30s }).run()
 			s.list(1, nil)
 			return s
 		},
@@ -174,7 +175,7 @@ func (s *site) crawl(pages int, gap time.Duration, outcome lease.Outcome) (ports
 }
 
 // idleList returns a fleet of listed proxies that has been idle for an hour.
-func idleList(t *testing.T, proxies int, change func(*Config)) *site {
+func idleList(t *testing.T, proxies int, change func(*fleet.Config)) *site {
 	s := newSite(t, change).run()
 	for port := range int32(proxies) {
 		s.list(port+1, nil)
@@ -192,7 +193,7 @@ func TestCrawlPaysAtMostOneProbeForAPage(t *testing.T) {
 		proxies int
 		gap     time.Duration
 		outcome lease.Outcome
-		policy  LeasePolicy
+		policy  fleet.LeasePolicy
 	}{
 		{3, 100 * time.Second, lease.OK, spread}, {3, 100 * time.Second, "", spread}, {3, 100 * time.Second, lease.OK, lease.Random{}},
 		{1, 40 * time.Second, lease.OK, spread}, {3, 20 * time.Second, lease.OK, spread}, {30, 5 * time.Second, lease.OK, spread},
@@ -200,7 +201,7 @@ func TestCrawlPaysAtMostOneProbeForAPage(t *testing.T) {
 	} {
 		t.Run(fmt.Sprintf("%d proxies, %v, %q, %T", c.proxies, c.gap, c.outcome, c.policy), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := idleList(t, c.proxies, func(cfg *Config) { cfg.LeasePolicy = c.policy })
+				s := idleList(t, c.proxies, func(cfg *fleet.Config) { cfg.LeasePolicy = c.policy })
 				before := s.probed()
 				ports, _ := s.crawl(pages, c.gap, c.outcome)
 				ahead := int(30 * time.Second / c.gap / 3) // for pages that the crawl has not asked for any more
@@ -218,7 +219,7 @@ func TestCrawlPaysAtMostOneProbeForAPage(t *testing.T) {
 func TestSteadyCrawlRarelyWaitsForAProbe(t *testing.T) {
 	const latency = 300 * time.Millisecond
 	synctest.Test(t, func(t *testing.T) {
-		s := idleList(t, 40, func(c *Config) {
+		s := idleList(t, 40, func(c *fleet.Config) {
 			probe := c.Health.Prober
 			c.LeasePolicy = lease.Spread{}
 			c.Health.Prober = health.ProberFunc(func(ctx context.Context, t health.Target) health.Result {
@@ -235,7 +236,7 @@ func TestSteadyCrawlRarelyWaitsForAProbe(t *testing.T) {
 func TestSlowCrawlGetsNoProxyThatHasDiedBetweenPages(t *testing.T) {
 	for _, hangs := range []time.Duration{0, 10 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
-			s := idleList(t, 5, func(c *Config) { c.LeasePolicy = lease.Spread{} })
+			s := idleList(t, 5, func(c *fleet.Config) { c.LeasePolicy = lease.Spread{} })
 			s.sickFor = hangs
 			for dead := 1; dead < 5; dead++ {
 				s.setFailing(fmt.Sprint("192.0.2.1:", dead), true)
@@ -255,7 +256,7 @@ func TestIdleProbesAreAsStated(t *testing.T) {
 	}{"idle": {"", 1500}, "with an exit URL that fails": {"https://ip.example/", 3000}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := idleList(t, 1, func(cfg *Config) { cfg.ExitURL = c.exitURL })
+				s := idleList(t, 1, func(cfg *fleet.Config) { cfg.ExitURL = c.exitURL })
 				before := s.probed()
 				time.Sleep(24 * time.Hour)
 				if month := 30 * (s.probed() - before); month < c.month*9/10 || month > c.month*11/10 {
@@ -269,7 +270,7 @@ func TestIdleProbesAreAsStated(t *testing.T) {
 func TestActiveOfAnImporterHearsOfASlowCrawl(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		calls := 0
-		s := idleList(t, 3, func(c *Config) { c.Lease.Active = func(bool) { calls++ } })
+		s := idleList(t, 3, func(c *fleet.Config) { c.Lease.Active = func(bool) { calls++ } })
 		before := calls
 		if s.crawl(5, time.Minute, lease.OK); calls-before != 5 {
 			t.Errorf("%d calls for 5 requests", calls-before)

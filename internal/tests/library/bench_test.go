@@ -1,6 +1,6 @@
 //go:build unix
 
-package fleet
+package library
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/proxyfleet/fleet"
 	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -29,7 +30,7 @@ func BenchmarkIdle(b *testing.B) {
 		}
 	}
 	declared := heap()
-	f, err := New(Config{Fleet: "test", Store: store, HealthCheck: proxy.HealthCheck{URL: "http://target.test/", Interval: proxy.Duration(interval)},
+	f, err := fleet.New(fleet.Config{Fleet: "test", Store: store, HealthCheck: proxy.HealthCheck{URL: "http://target.test/", Interval: proxy.Duration(interval)},
 		Health: health.Config{Workers: 64, Prober: health.ProberFunc(wait)}})
 	if err != nil {
 		b.Fatal(err)

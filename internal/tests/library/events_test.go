@@ -1,4 +1,4 @@
-package fleet
+package library
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/proxyfleet/fleet"
 	"github.com/proxyfleet/fleet/internal/testbed/double"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/providertest"
@@ -60,7 +61,7 @@ func (c *chatty) take() int {
 // newChatty is a site whose provider is chatty.
 func newChatty(t *testing.T) (*site, *chatty) {
 	c := new(chatty)
-	s := newSite(t, func(cfg *Config) {
+	s := newSite(t, func(cfg *fleet.Config) {
 		c.Provider = cfg.Providers["memory"]
 		cfg.Providers["memory"] = c
 	})
@@ -146,16 +147,16 @@ func TestChangesWake(t *testing.T) {
 				})
 				time.Sleep(2 * time.Minute)
 				synctest.Wait()
-				before := s.scheduler.LastPass(one).At
+				before := s.explain().Pass.At
 				time.Sleep(time.Minute)
 				synctest.Wait()
-				if s.scheduler.LastPass(one).At != before {
+				if s.explain().Pass.At != before {
 					t.Fatal("it is not waiting")
 				}
 				row.change(s)
 				time.Sleep(time.Second)
 				synctest.Wait()
-				if last := s.scheduler.LastPass(one); last != nil && last.At == before { // a removed proxy has no last pass
+				if e, _ := s.Explain(t.Context(), one); e.Pass != nil && e.Pass.At == before { // a removed proxy has no last pass
 					t.Error("no pass within a second")
 				}
 				s.ends()
@@ -167,7 +168,7 @@ func TestChangesWake(t *testing.T) {
 func TestOneReadPerChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := &countingStore{}
-		s := newSite(t, func(c *Config) { store.Store, c.Store = c.Store, store }).run()
+		s := newSite(t, func(c *fleet.Config) { store.Store, c.Store = c.Store, store }).run()
 		s.declare("one", proxy.Spec{Provider: "memory"})
 		p := s.untilReady("one", 3128)
 		time.Sleep(20 * time.Second)
@@ -179,11 +180,11 @@ func TestOneReadPerChange(t *testing.T) {
 			t.Fatal(err)
 		}
 		synctest.Wait()
-		if !s.scheduler.LastPass(one).At.Equal(time.Now()) {
-			t.Error("the change caused no pass")
-		}
 		if gets, inputs := store.gets.Load(), store.inputs.Load(); gets != 1 || inputs != 1 {
 			t.Errorf("%d reads and %d resolutions of inputs, want one of each", gets, inputs)
+		}
+		if !s.explain().Pass.At.Equal(time.Now()) {
+			t.Error("the change caused no pass")
 		}
 	})
 }
@@ -192,7 +193,7 @@ func TestOneReadPerChange(t *testing.T) {
 func TestVanishedInstanceIsNotLeased(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := &deafWatch{}
-		s := newSite(t, func(c *Config) {
+		s := newSite(t, func(c *fleet.Config) {
 			store.Memory, c.Store = c.Store.(*proxy.Memory), store
 			c.Intervals.Requeue = time.Minute
 		}).run()
@@ -213,7 +214,7 @@ func TestVanishedInstanceIsNotLeased(t *testing.T) {
 func TestLaneFollowsTheInstance(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cloud := &hanging{}
-		s := newSite(t, func(c *Config) {
+		s := newSite(t, func(c *fleet.Config) {
 			cloud.Provider = c.Providers["memory"]
 			c.Providers = map[string]provider.Provider{"memory": cloud, "other": new(providertest.Memory).Open("test")}
 			c.Intervals.Call = time.Hour
@@ -239,7 +240,7 @@ func TestLaneFollowsTheInstance(t *testing.T) {
 
 func TestStoreFailsForAWhile(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newSite(t, func(c *Config) { c.Store = double.Unreadable{Store: c.Store, Until: t0.Add(5 * time.Second)} }).run()
+		s := newSite(t, func(c *fleet.Config) { c.Store = double.Unreadable{Store: c.Store, Until: t0.Add(5 * time.Second)} }).run()
 		s.declare("one", proxy.Spec{Provider: "memory"})
 		if planned := s.untilReady("one", 3128).Status.Instance.Planned.Std().Sub(t0); planned != 7*time.Second {
 			t.Errorf("created after %v, want after backoffs of 1, 2 and 4 seconds", planned)
@@ -270,7 +271,7 @@ func (*watching) Delays() provider.Delays { return provider.DefaultDelays() }
 func TestWatcher(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &watching{reports: make(chan provider.Instance)}
-		s := newSite(t, func(c *Config) { w.Provider, c.Providers["memory"] = c.Providers["memory"], w }).run()
+		s := newSite(t, func(c *fleet.Config) { w.Provider, c.Providers["memory"] = c.Providers["memory"], w }).run()
 		s.declare("one", proxy.Spec{Provider: "memory"})
 		p := s.untilReady("one", 3128)
 		current := p.Status.Instance.Incarnation
@@ -313,7 +314,7 @@ func (w *watching) end(t *testing.T, p *proxy.Proxy) {
 func TestEndedBeforeSettle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &watching{reports: make(chan provider.Instance)}
-		s := newSite(t, func(c *Config) { w.Provider, c.Providers["memory"] = c.Providers["memory"], w }).run()
+		s := newSite(t, func(c *fleet.Config) { w.Provider, c.Providers["memory"] = c.Providers["memory"], w }).run()
 		s.declare("one", proxy.Spec{Provider: "memory"})
 		first := s.untilReady("one", 3128)
 		w.end(t, first)
@@ -335,7 +336,7 @@ func TestEndedBeforeSettle(t *testing.T) {
 func TestEndedDuringRollout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &watching{reports: make(chan provider.Instance)}
-		s := newSite(t, func(c *Config) { w.Provider, c.Providers["memory"] = c.Providers["memory"], w }).run()
+		s := newSite(t, func(c *fleet.Config) { w.Provider, c.Providers["memory"] = c.Providers["memory"], w }).run()
 		s.declare("draining", proxy.Spec{Provider: "memory"})
 		s.untilReady("draining", 3128)
 		if _, err := s.acquire(); err != nil {
@@ -380,7 +381,7 @@ func TestReadyIsCheap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const calls = 200
 		store := &countingStore{}
-		s := newSite(t, func(c *Config) {
+		s := newSite(t, func(c *fleet.Config) {
 			store.Store = slowWatch{Memory: c.Store.(*proxy.Memory)}
 			c.Store = store
 		})

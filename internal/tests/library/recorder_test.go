@@ -1,4 +1,4 @@
-package fleet
+package library
 
 import (
 	"fmt"
@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"github.com/proxyfleet/fleet"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -33,10 +34,10 @@ func (r *testRecorder) BecameReady(provider string, took time.Duration) {
 func TestBecameReady(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		heard := &testRecorder{}
-		sites := []*site{newSite(t, func(c *Config) { c.Recorder = heard })}
+		sites := []*site{newSite(t, func(c *fleet.Config) { c.Recorder = heard })}
 		restart := func() *site {
 			last := sites[len(sites)-1]
-			s := newSite(t, func(c *Config) {
+			s := newSite(t, func(c *fleet.Config) {
 				c.Recorder, c.Store, c.Providers = heard, last.store, map[string]provider.Provider{"memory": last.backend.Open("test")}
 			})
 			s.store, s.backend = last.store, last.backend
