@@ -1,5 +1,5 @@
 # What make lint holds. A linter is here because it finds defects or keeps functions small; what it must not say is
-# excluded below, each with the reason. Import rules, doc comments and global state are Go tests: see internal/tests/house.
+# excluded below, each with the reason. Import rules and sleeps are Go tests: see internal/tests/house.
 version: "2"
 
 linters:
@@ -31,7 +31,13 @@ linters:
     - unparam
     - usestdlibvars
     - wastedassign
+    # No global state: two fleets in one process must share no variable, and an import must change nothing.
+    - gochecknoglobals
+    - gochecknoinits
+    # A go.mod has nothing that burdens or misleads the modules that require it.
+    - gomoddirectives
     # Words.
+    - godoclint
     - godot
     - godox
     - misspell
@@ -54,6 +60,13 @@ linters:
         - fmt.Fprint
         - fmt.Fprintf
         - fmt.Fprintln
+    godoclint:
+      default: none
+      enable: [pkg-doc, single-pkg-doc, require-pkg-doc]
+    gomoddirectives:
+      exclude-forbidden: true
+      tool-forbidden: true
+      toolchain-forbidden: true
     gosec:
       includes:
         - G102 # binds to all interfaces
@@ -75,7 +88,6 @@ linters:
       require-explanation: true
       require-specific: true
     revive:
-      # The exported rule is left out: internal/tests/house checks doc comments and knows about groups.
       rules:
         - name: blank-imports
         - name: context-as-argument
@@ -86,6 +98,8 @@ linters:
         - name: error-return
         - name: error-strings
         - name: errorf
+        - name: exported
+          arguments: [disable-stuttering-check]
         - name: identical-branches
         - name: increment-decrement
         - name: indent-error-flow
@@ -100,7 +114,7 @@ linters:
     staticcheck:
       checks:
         - all
-        # These are the defaults' exceptions: internal/tests/house checks comments, and receivers may have several names.
+        # These are the defaults' exceptions: revive and godoclint check comments, and receivers may have several names.
         - -ST1000
         - -ST1016
         - -ST1020
@@ -138,6 +152,14 @@ linters:
       - path: (storetest|providertest)/
         linters:
           - funlen
+      # Tests and suites have tables of cases.
+      - path: _test\.go|(storetest|providertest)/
+        linters:
+          - gochecknoglobals
+      # Callers cannot change an array, which is copied, or the results of these calls.
+      - linters:
+          - gochecknoglobals
+        source: '= (\[(\.\.\.|\d+)\]|netip\.MustParse)'
       # Listening does not block, so there is nothing that a context could end.
       - linters:
           - noctx

@@ -154,7 +154,7 @@ lint: ## Check formatting, go.mod, the linters' rules, and that what is generate
 	go build -C tools -ldflags '-s -w' -o ../bin/_lint/ github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 	bin/_lint/golangci-lint run
 	cd tools/api && ../../bin/_lint/golangci-lint run
-	cd internal/tests/toxiproxy && ../../../bin/_lint/golangci-lint run
+	cd internal/tests/toxiproxy && ../../../bin/_lint/golangci-lint run --disable gomoddirectives # it replaces this module
 	hack/lint-python.sh
 	rm -rf bin/_generated
 	$(call GENERATE,bin/_generated)

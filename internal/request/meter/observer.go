@@ -23,7 +23,7 @@ func (m *Meter) Observe(seen traffic.Observation) {
 	}
 }
 
-// Recover, when deferred, stops a panic in the making of an observation, which is not worth a page. It logs only the first one.
+// Recover stops a panic in the making of an observation, which is not worth a page. It must be deferred, and logs only the first panic.
 func (m *Meter) Recover() {
 	fault := recover()
 	if fault == nil {
