@@ -18,7 +18,7 @@ REFERENCE = $(GOBUILD) -buildvcs=false -ldflags '-s -w' -o bin/_reference/ ./cmd
 # The checks leave out debug information, which takes an eighth of the time to compile.
 QUICK = -gcflags=all=-dwarf=false
 GIVEN_GOFLAGS := $(shell go env GOFLAGS)
-test test-newest-go test-backends: export GOFLAGS = $(GIVEN_GOFLAGS) $(QUICK)
+test test-race test-newest-go test-backends: export GOFLAGS = $(GIVEN_GOFLAGS) $(QUICK)
 # The others compile as GOBUILD does, so that the dependencies are compiled once for them and for the programs that tests build.
 # "go tool" would ignore these flags, and compile the standard library again.
 compile lint compat bin/programs/nfpm: export CGO_ENABLED = 0
@@ -98,7 +98,11 @@ test-newest-go: ## Run the quick tests with the newest release of Go, which is d
 	@JOBS=$(JOBS) hack/test-newest-go.sh $(TESTFLAGS)
 
 .PHONY: test
-test: ## Run the tests that need no cluster, hypervisor or imitated cloud, and one real crawl.
+test: ## Run the short tests of the packages that need no backend, and one real crawl.
+	@JOBS=$(JOBS) hack/test.sh $@ $(TESTFLAGS)
+
+.PHONY: test-race
+test-race: ## Run all tests of those packages with the race detector, and their simulations.
 	@JOBS=$(JOBS) hack/test.sh $@ $(TESTFLAGS)
 
 .PHONY: test-backends

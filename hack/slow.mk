@@ -1,5 +1,5 @@
 # The parts of "make test-slow". Each is sized for at most 30 minutes on two idle cores, and runs only tests that its variables
-# or the race detector extend beyond "make test" and "make test-backends". The timeout leaves room for slower machines.
+# or the race detector extend beyond "make test-race" and "make test-backends". The timeout leaves room for slower machines.
 SLOWTEST = go test -count=1 -vet=off -timeout 2h $(TESTFLAGS)
 KILLTEST = KILLS=$(or $(KILLS),500) $(SLOWTEST) -race
 # The argument is the default of WALK. The race detector would keep memory for each history. Heaps are small, so GOGC saves time.

@@ -1,10 +1,11 @@
 #!/bin/bash
-# test.sh test|test-backends [FLAG…]: runs one of the two halves of the tests with some flags of go test, and prints its slowest packages
+# test.sh test|test-race|test-backends [FLAG…]: runs one of three parts of the tests with some flags of go test, and prints its slowest packages
 # and its skipped tests.
 # The variable JOBS is about the number of packages that it tests at once. It also runs with the bash 3.2 and the BSD tools of macOS.
 #
-# Each package is in exactly one half, because the first is what the lists of the second leave. Simulations are divided by their marks:
-# the first half runs the tests that call testenv.Simulation, and the second those that call testenv.LongSimulation.
+# "test" runs the short tests of the packages without a backend, and one real crawl. "test-race" runs all tests of those packages, and
+# "test-backends" those of the others, which it lists. Simulations are divided by their marks: "test-race" runs the tests that call
+# testenv.Simulation, and "test-backends" those that call testenv.LongSimulation.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -14,7 +15,7 @@ cd "$(dirname "$0")/.."
 outside=(./internal/tests/guides ./deploy ./internal/tests/platforms)
 
 backends=(
-	# These start the program hundreds of times, other crawlers, or large fleets. The crawl of examples/crawler stays in "make test".
+	# These start the program hundreds of times, other crawlers, or large fleets.
 	./cmd/proxyfleet ./internal/tests/{traffic,released,scale} ./examples/{scrapy,curl,python}
 	# These need a cluster, a hypervisor or an imitated cloud.
 	./controller ./provider/{pod,kvm,kvm2,internal/libvirt,gcp,ec2,proxmox}/... ./nocloud ./api/...
@@ -30,15 +31,19 @@ sequential=(
 	./internal/text/causes ./internal/text/label ./internal/text/message ./internal/text/safejson
 )
 
+# This one crawls with the real program.
+crawl=./examples/crawler
+
 # These start first, so that neither core idles at the end.
 longest=(./internal/tests/{yield,faults} ./gateway ./lease ./command ./discovery ./store/bolt ./pool ./lease/{leasehttp,valkeylog} ./provider/providertest)
 
 # except PACKAGE… prints the packages of its input that are not among the arguments.
 except() { grep -vxF "$(go list "$@")"; }
 
-half=${1-} jobs=${JOBS:-4}
-case $half in
-test) packages=$(go list "${longest[@]}" ./... | except "${outside[@]}" "${backends[@]}" "${sequential[@]}") ;;
+part=${1-} jobs=${JOBS:-4}
+case $part in
+test) packages=$(go list "${longest[@]}" ./... | except "${outside[@]}" "${backends[@]}" "$crawl") ;;
+test-race) packages=$(go list "${longest[@]}" ./... | except "${outside[@]}" "${backends[@]}" "${sequential[@]}") ;;
 test-backends)
 	packages=$(go list "${backends[@]}")
 	# Libvirt puts all emulated guests into one control group, which may weigh no more than one of the tests' many threads. A boot would
@@ -46,7 +51,7 @@ test-backends)
 	renice 15 $$ >/dev/null || true # it fails where the priority is lower already
 	;;
 *)
-	echo "usage: $0 test|test-backends [FLAG…]" >&2
+	echo "usage: $0 test|test-race|test-backends [FLAG…]" >&2
 	exit 2
 	;;
 esac
@@ -67,13 +72,13 @@ status=0
 # build makes the program that the tests share. Tests of images and packages make their own, from what is compiled here: side by side,
 # each of them would compile every dependency.
 build() {
-	echo "make $half: building the program"
+	echo "make $part: building the program"
 	CGO_ENABLED=0 go build -trimpath -buildvcs=false -o "$work/testreport" ./hack/testreport
 	if [[ -z ${PROGRAM-} ]]; then
 		export PROGRAM=$work/proxyfleet
 		CGO_ENABLED=0 go build -trimpath -buildvcs=false -o "$PROGRAM" ./examples/quickstart
 	fi
-	if [[ $half == test-backends ]]; then
+	if [[ $part == test-backends ]]; then
 		CGO_ENABLED=0 go list -trimpath -export ./cmd/proxyfleet >/dev/null
 	fi
 }
@@ -83,7 +88,7 @@ run() {
 	local note=$1 file events
 	file=$(mktemp "$results.XXXXXX") events=$(mktemp "$work/events.XXXXXX")
 	shift
-	echo "make $half: $note"
+	echo "make $part: $note"
 	echo "note $note" >>"$file"
 	go test -json -p $jobs "$@" "${flags[@]}" | tee -a "$events" | "$work/testreport" $output | tee -a "$file" || status=1
 }
@@ -102,7 +107,7 @@ simulate() {
 }
 
 slowest() {
-	echo "make $half took ${SECONDS}s. Its slowest packages:"
+	echo "make $part took ${SECONDS}s. Its slowest packages:"
 	awk '/^note / { note = substr($0, 6) }
 		/^(ok  |FAIL)\t/ && $3 ~ /^[0-9.]+s$/ { printf "%8.1fs  %s (%s)\n", $3, $2, note }' "$results".* | sort -rn | sed -n 1,10p
 }
@@ -129,19 +134,23 @@ brokenProxies() {
 }
 
 build
-if [[ $half == test-backends ]]; then
+if [[ $part == test-backends ]]; then
 	brokenProxies &
 	waiting=$!
 	withoutDetector &
 	beside=$!
 	if ((jobs > 1)); then jobs=$((jobs - 1)); else wait $beside || status=1; fi
 fi
-run "race detector" -race $packages
-if [[ $half == test ]]; then
+if [[ $part == test ]]; then
+	plain "short tests" -short $packages
+	plain "a real crawl" "$crawl"
+elif [[ $part == test-race ]]; then
+	run "race detector" -race $packages
 	simulate Simulation
 	plain "small tables" -tags smalltables -run '^TestEviction$' ./internal/tests/yield
 	plain "no race detector" "${sequential[@]}"
 else
+	run "race detector" -race $packages
 	cd examples/colly # a module of its own
 	run "race detector" -race ./...
 	cd ../..

@@ -20,7 +20,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        targets: [lint compat, test, test-newest-go, test-backends]
+        targets: [lint compat, test, test-race, test-newest-go, test-backends]
     runs-on: ubuntu-latest
     timeout-minutes: 60
     container:

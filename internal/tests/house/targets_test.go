@@ -45,7 +45,7 @@ func simulationMark(code ast.Node) string {
 	return ""
 }
 
-// Concurrent code keeps the race detector. A long simulation in a package that runs whole would run in make test.
+// Concurrent code keeps the race detector. A long simulation in a package that runs whole would run in make test-race.
 func TestSequentialPackagesStartNoGoroutine(t *testing.T) {
 	s, listed := loadSource(t), strings.Fields(find(t, "hack/test.sh", `sequential=\(([^)]*)\)`))
 	for folder, fn := range s.functions() {
@@ -86,7 +86,7 @@ func TestOtherModulesAreTested(t *testing.T) {
 		case strings.HasSuffix(name, "_test.go"):
 			for dir := path.Dir(name); dir != "."; dir = path.Dir(dir) {
 				if !holdsPackages(files, dir) {
-					t.Errorf("%s runs neither in make test nor in make test-backends", name)
+					t.Errorf("%s runs neither in make test-race nor in make test-backends", name)
 				}
 			}
 		}

@@ -7,7 +7,7 @@
 //	go test -v ./internal/tests/yield -run Fair -sites 200 -first 1000       # the same sites, by the time for one list of pages
 //	hack/compare-yield.sh main . Limiters                                     # the crawls that a change has changed
 //
-// "make test" runs TestSample, and "make test-backends" the others.
+// "make test-race" runs TestSample, and "make test-backends" the others.
 //
 // A seed repeats its run, except at about one drawn site in 300. A named crawl is judged by the median of five seeds, and one that
 // allows no ban must have none in any. A line with SHORT misses its goal. gaps_test.go lists the crawls that are known to, with the

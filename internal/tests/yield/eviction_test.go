@@ -14,7 +14,7 @@ import (
 // at a limit, so only the checks of audit apply, and a site that refuses nothing must serve every page.
 func TestEviction(t *testing.T) {
 	if tables.MaxEntries > 100 {
-		t.Skip("it needs go test -tags smalltables, as in make test")
+		t.Skip("it needs go test -tags smalltables, as in make test-race")
 	}
 	economize(t)
 	for seed := *first; seed < *first+*sites; seed++ {
