@@ -43,7 +43,8 @@ type Store interface {
 	Live(ctx context.Context) (map[string]Held, error)
 	// Watch calls fn with the key of each record that exists, then once or more after each change of a record or of a
 	// Secret that it refers to, and after its removal, until ctx ends (then nil) or the watch is lost for good. Changes
-	// coalesce, so a state may be skipped. fn runs on one goroutine, and may wait for calls of Get and Inputs.
+	// coalesce, so a state may be skipped. Extra calls are allowed, so a store may poll; each costs a Get. fn runs on one
+	// goroutine, and may wait for calls of Get and Inputs.
 	Watch(ctx context.Context, fn func(Key)) error
 	// UpdateMeta writes finalizer and annotations of p and nothing else. The last finalizer's removal from a record that is
 	// being deleted removes the record. For versions see UpdateStatus.

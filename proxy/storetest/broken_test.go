@@ -825,19 +825,6 @@ var brokenStores = []broken{
 			return m.Watch(ctx, fn)
 		}}
 	}},
-	{name: "any change wakes all", caught: "watch delivers each kind of change of a record", wrap: func(m *proxy.Memory) Store {
-		return &faulty{Memory: m, watch: func(ctx context.Context, fn func(proxy.Key)) error {
-			return m.Watch(ctx, func(k proxy.Key) {
-				fn(k)
-				all, _ := m.List(ctx)
-				for _, p := range all {
-					if p.Key != k {
-						fn(p.Key)
-					}
-				}
-			})
-		}}
-	}},
 	{name: "watch does not see Secrets", caught: "watch delivers who refers to a Secret that changed",
 		secrets: func(s *Secrets) proxy.Secrets { return blind{s} }},
 	{name: "watch does not see Secrets go", caught: "watch delivers who refers to a Secret that changed",
@@ -847,31 +834,10 @@ var brokenStores = []broken{
 				return err == nil
 			}}
 		}},
-	{name: "a Secret wakes all of its namespace", caught: "watch delivers who refers to a Secret that changed", wrap: func(m *proxy.Memory) Store {
-		return &faulty{Memory: m, watch: func(ctx context.Context, fn func(proxy.Key)) error {
-			return m.Watch(ctx, func(k proxy.Key) {
-				fn(k)
-				if k.Name == "init" || k.Name == "login" {
-					fn(proxy.Key{Namespace: k.Namespace, Name: "init"})
-					fn(proxy.Key{Namespace: k.Namespace, Name: "login"})
-				}
-			})
-		}}
-	}},
 	{name: "references are those of the first declaration", caught: "watch follows the references of a record",
 		secrets: func(s *Secrets) proxy.Secrets {
 			return forgetful{s, func(_ *Secrets, _, name string) bool { return name != "login2" }}
 		}},
-	{name: "the Secret of a removed record wakes it", caught: "watch follows the references of a record", wrap: func(m *proxy.Memory) Store {
-		return &faulty{Memory: m, watch: func(ctx context.Context, fn func(proxy.Key)) error {
-			return m.Watch(ctx, func(k proxy.Key) {
-				fn(k)
-				if _, err := m.Get(ctx, key("a")); err != nil {
-					fn(key("a"))
-				}
-			})
-		}}
-	}},
 	{name: "watch drops changes while fn runs", caught: "watch never loses the last change", wrap: func(m *proxy.Memory) Store {
 		return &faulty{Memory: m, watch: func(ctx context.Context, fn func(proxy.Key)) error {
 			keys := make(chan proxy.Key)
@@ -933,4 +899,42 @@ var brokenStores = []broken{
 		journal: func(j *journal) { j.fault = func(r *proxy.Record) { r.Spec.Credentials = nil } }},
 	{name: "versions begin anew with the process", caught: "versions do not repeat over a restart",
 		journal: func(j *journal) { j.wrap = counted }},
+}
+
+// noisyStores deliver extra events, which only an exact fixture catches.
+var noisyStores = []broken{
+	{name: "any change wakes all", caught: "watch delivers each kind of change of a record", wrap: func(m *proxy.Memory) Store {
+		return &faulty{Memory: m, watch: func(ctx context.Context, fn func(proxy.Key)) error {
+			return m.Watch(ctx, func(k proxy.Key) {
+				fn(k)
+				all, _ := m.List(ctx)
+				for _, p := range all {
+					if p.Key != k {
+						fn(p.Key)
+					}
+				}
+			})
+		}}
+	}},
+	{name: "a Secret wakes all of its namespace", caught: "watch delivers who refers to a Secret that changed", wrap: func(m *proxy.Memory) Store {
+		return &faulty{Memory: m, watch: func(ctx context.Context, fn func(proxy.Key)) error {
+			return m.Watch(ctx, func(k proxy.Key) {
+				fn(k)
+				if k.Name == "init" || k.Name == "login" {
+					fn(proxy.Key{Namespace: k.Namespace, Name: "init"})
+					fn(proxy.Key{Namespace: k.Namespace, Name: "login"})
+				}
+			})
+		}}
+	}},
+	{name: "the Secret of a removed record wakes it", caught: "watch follows the references of a record", wrap: func(m *proxy.Memory) Store {
+		return &faulty{Memory: m, watch: func(ctx context.Context, fn func(proxy.Key)) error {
+			return m.Watch(ctx, func(k proxy.Key) {
+				fn(k)
+				if _, err := m.Get(ctx, key("a")); err != nil {
+					fn(key("a"))
+				}
+			})
+		}}
+	}},
 }

@@ -64,6 +64,13 @@ func (o *observer) counts() map[proxy.Key]int {
 	return maps.Clone(o.calls)
 }
 
+// distinct returns how many keys were delivered so far.
+func (o *observer) distinct() int {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return len(o.calls)
+}
+
 // wakes does something and waits until all keys are delivered afterwards.
 func (o *observer) wakes(what string, do func(), keys ...proxy.Key) {
 	o.f.Helper()
@@ -75,9 +82,13 @@ func (o *observer) wakes(what string, do func(), keys ...proxy.Key) {
 	}
 }
 
-// wakesOnly does something and checks that of the records of the case exactly these are delivered afterwards.
+// wakesOnly is like wakes. With an exact fixture, it also checks that no other record of the case is delivered.
 func (o *observer) wakesOnly(what string, do func(), keys ...proxy.Key) {
 	o.f.Helper()
+	if !o.f.exact {
+		o.wakes(what, do, keys...)
+		return
+	}
 	o.settle()
 	before := o.counts()
 	o.wakes(what, do, keys...)

@@ -47,6 +47,9 @@ type Harness struct {
 	// Reopen closes a store and opens its data again, as a restart does; Secrets may be new. Defaults to none: durability is not
 	// tested.
 	Reopen func(t testing.TB, s Subject) Subject
+	// Break makes the backend of a store fail until repair is called, for example by renaming its table. Defaults to none: only
+	// the failures that an ended context causes are tested.
+	Break func(t testing.TB, s Subject) (repair func())
 }
 
 // Run runs each case as a subtest on a new store. A failed case logs its description.
@@ -56,6 +59,9 @@ func Run(t *testing.T, h Harness) {
 		t.Run(c.name, func(t *testing.T) {
 			if c.restarts && h.Reopen == nil {
 				t.Skip("the harness has no Reopen")
+			}
+			if c.breaks && h.Break == nil {
+				t.Skip("the harness has no Break")
 			}
 			t.Cleanup(func() {
 				if t.Failed() {
@@ -73,11 +79,12 @@ type testCase struct {
 	explanation string
 	run         func(f *fixture)
 	restarts    bool
+	breaks      bool
 }
 
 func cases() []testCase {
 	var all []testCase
-	for _, some := range [][]testCase{declareCases, updateCases, deleteCases, readCases, watchCases, restartCases} {
+	for _, some := range [][]testCase{declareCases, updateCases, deleteCases, readCases, watchCases, restartCases, failureCases, sizeCases} {
 		all = append(all, some...)
 	}
 	return all
@@ -88,6 +95,8 @@ type fixture struct {
 	testing.TB
 	Subject
 	harness Harness
+	// exact forbids extra events of Watch, which the contract allows. The tests of proxy.Memory set it.
+	exact bool
 }
 
 func newFixture(t testing.TB, h Harness) *fixture { //nolint:thelper // t is kept

@@ -1,6 +1,7 @@
 package storetest
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"runtime"
@@ -38,7 +39,7 @@ func TestBrokenStores(t *testing.T) {
 		byName[c.name] = c
 	}
 	caught := map[string]bool{}
-	for _, b := range brokenStores {
+	for _, b := range slices.Concat(brokenStores, lossyStores()) {
 		t.Run(b.name, func(t *testing.T) {
 			c, ok := byName[b.caught]
 			if !ok {
@@ -71,6 +72,36 @@ func TestRecorderIsInnocent(t *testing.T) {
 				t.Errorf("a sound store fails:\n%s", strings.Join(failures, "\n"))
 			}
 		})
+	}
+}
+
+func exactly(c testCase) testCase {
+	run := c.run
+	c.run = func(f *fixture) {
+		f.exact = true
+		run(f)
+	}
+	return c
+}
+
+func TestExtraEventsAreAllowed(t *testing.T) {
+	for _, b := range noisyStores {
+		for _, c := range watchCases {
+			if failures := record(t, c, b.harness()); len(failures) > 0 {
+				t.Errorf("%s: case %q fails: %q", b.name, c.name, failures)
+			}
+			if c.name == b.caught && len(record(t, exactly(c), b.harness())) == 0 {
+				t.Errorf("%s: case %q sees no extra event", b.name, c.name)
+			}
+		}
+	}
+}
+
+func TestMemoryDeliversNoExtraEvents(t *testing.T) {
+	for _, c := range watchCases {
+		if failures := record(t, exactly(c), journalled(func(*journal) {})); len(failures) > 0 {
+			t.Errorf("case %q fails: %q", c.name, failures)
+		}
 	}
 }
 
@@ -128,12 +159,19 @@ type journal struct {
 	secrets *Secrets
 	records map[proxy.Key]proxy.Record
 	fault   func(*proxy.Record)
-	keep    bool // it forgets to remove
+	keep    bool  // it forgets to remove
+	down    error // of its backend
+	silent  bool  // it hides that error
 	fleet   func() string
 	wrap    func(*proxy.Memory) Store
 }
 
 func (j *journal) Save(r proxy.Record) error {
+	if j.down != nil && j.silent {
+		return nil
+	} else if j.down != nil {
+		return j.down
+	}
 	c := proxy.Record{Proxy: *r.Proxy.Clone(), Source: r.Source, Declared: maps.Clone(r.Declared)}
 	if j.fault != nil {
 		j.fault(&c)
@@ -167,5 +205,9 @@ func journalled(breakIt func(*journal)) Harness {
 			return current.open()
 		},
 		Reopen: func(testing.TB, Subject) Subject { return current.open() },
+		Break: func(testing.TB, Subject) func() {
+			current.down = errors.New("connection refused")
+			return func() { current.down = nil }
+		},
 	}
 }

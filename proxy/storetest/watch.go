@@ -25,7 +25,7 @@ var watchCases = []testCase{
 	},
 	{
 		name:        "watch delivers each kind of change of a record",
-		explanation: "A record that appears, an edit, metadata, status, the mark of deletion and the removal are each followed by the key of that record and of no other.",
+		explanation: "A record that appears, an edit, metadata, status, the mark of deletion and the removal are each followed by the key of that record.",
 		run: func(f *fixture) {
 			f.put(key("bystander"), declaration())
 			all := []*observer{f.watch(nil), f.watch(nil)}
@@ -60,7 +60,7 @@ var watchCases = []testCase{
 	},
 	{
 		name:        "watch delivers who refers to a Secret that changed",
-		explanation: "A Secret that appears, changes or goes is followed by the keys of the records that refer to it, whichever way, and of no other.",
+		explanation: "A Secret that appears, changes or goes is followed by the keys of the records that refer to it, whichever way.",
 		run: func(f *fixture) {
 			initOnly, loginOnly := declaration(), declaration()
 			initOnly.Spec.Credentials, loginOnly.Spec.CloudInit = nil, nil
@@ -80,7 +80,7 @@ var watchCases = []testCase{
 	},
 	{
 		name:        "watch follows the references of a record",
-		explanation: "After an edit a record is delivered for the Secret that it refers to now and not for the one of before; after its removal for none; in the next life again.",
+		explanation: "After an edit a record is delivered for the Secret that it refers to now, also after it was removed and declared again.",
 		run: func(f *fixture) {
 			d := declaration()
 			d.Spec.CloudInit = nil
