@@ -2,6 +2,9 @@ package guarded
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"slices"
 
 	"github.com/proxyfleet/fleet/internal/decorator"
 	"github.com/proxyfleet/fleet/internal/panics"
@@ -24,6 +27,14 @@ func Store(s proxy.Store, g *panics.Guard) proxy.Store {
 	return declarer{guarded, d}
 }
 
+// present turns a result without record and error into an error. That is not proxy.ErrNotFound, because it proves nothing.
+func present(method string, p *proxy.Proxy, err error) (*proxy.Proxy, error) {
+	if p == nil && err == nil {
+		return nil, fmt.Errorf("the proxy store has returned neither a record nor an error from %s", method)
+	}
+	return p, err
+}
+
 type store struct {
 	inner proxy.Store
 	guard *panics.Guard
@@ -38,12 +49,17 @@ func (s store) Unwrap() proxy.Store {
 
 func (s store) Get(ctx context.Context, k proxy.Key) (_ *proxy.Proxy, err error) {
 	defer s.guard.Recover(panics.ProxyStore, "Get", &err)
-	return s.inner.Get(ctx, k)
+	p, err := s.inner.Get(ctx, k)
+	return present("Get", p, err)
 }
 
 func (s store) List(ctx context.Context) (_ []*proxy.Proxy, err error) {
 	defer s.guard.Recover(panics.ProxyStore, "List", &err)
-	return s.inner.List(ctx)
+	all, err := s.inner.List(ctx)
+	if err == nil && slices.Contains(all, nil) {
+		return nil, errors.New("the proxy store has returned a nil record from List")
+	}
+	return all, err
 }
 
 func (s store) Live(ctx context.Context) (_ map[string]proxy.Held, err error) {
@@ -58,12 +74,17 @@ func (s store) Watch(ctx context.Context, fn func(proxy.Key)) (err error) {
 
 func (s store) UpdateMeta(ctx context.Context, p *proxy.Proxy) (_ *proxy.Proxy, err error) {
 	defer s.guard.Recover(panics.ProxyStore, "UpdateMeta", &err)
-	return s.inner.UpdateMeta(ctx, p)
+	stored, err := s.inner.UpdateMeta(ctx, p)
+	if stored == nil && err == nil && p.Deleting && !p.Finalizer { // the write has removed the record
+		return p.Clone(), nil
+	}
+	return present("UpdateMeta", stored, err)
 }
 
 func (s store) UpdateStatus(ctx context.Context, p *proxy.Proxy) (_ *proxy.Proxy, err error) {
 	defer s.guard.Recover(panics.ProxyStore, "UpdateStatus", &err)
-	return s.inner.UpdateStatus(ctx, p)
+	stored, err := s.inner.UpdateStatus(ctx, p)
+	return present("UpdateStatus", stored, err)
 }
 
 func (s store) Inputs(ctx context.Context, p *proxy.Proxy) (_ proxy.Inputs, err error) {
@@ -78,7 +99,8 @@ type declarer struct {
 
 func (s declarer) Put(ctx context.Context, k proxy.Key, d proxy.Declaration, source string) (_ *proxy.Proxy, err error) {
 	defer s.guard.Recover(panics.ProxyStore, "Put", &err)
-	return s.declarations.Put(ctx, k, d, source)
+	stored, err := s.declarations.Put(ctx, k, d, source)
+	return present("Put", stored, err)
 }
 
 func (s declarer) Delete(ctx context.Context, k proxy.Key) (err error) {

@@ -1,6 +1,9 @@
 package guarded_test
 
 import (
+	"context"
+	"errors"
+	"strings"
 	"testing"
 
 	"github.com/proxyfleet/fleet/internal/decorator"
@@ -38,5 +41,34 @@ func TestStoreGainsNoInterface(t *testing.T) {
 	_, warns := decorator.As[reconcile.Warner](s)
 	if declares || warns {
 		t.Errorf("it declares: %v, it warns: %v", declares, warns)
+	}
+}
+
+// empty returns nil in the place of records.
+type empty struct{ pool.Members }
+
+func (empty) Get(context.Context, proxy.Key) (*proxy.Proxy, error)             { return nil, nil }
+func (empty) List(context.Context) ([]*proxy.Proxy, error)                     { return []*proxy.Proxy{{}, nil}, nil }
+func (empty) UpdateMeta(context.Context, *proxy.Proxy) (*proxy.Proxy, error)   { return nil, nil }
+func (empty) UpdateStatus(context.Context, *proxy.Proxy) (*proxy.Proxy, error) { return nil, nil }
+func (empty) Put(context.Context, proxy.Key, proxy.Declaration, string) (*proxy.Proxy, error) {
+	return nil, nil
+}
+
+func TestNilRecordIsAnErrorThatNamesTheMethod(t *testing.T) {
+	s, ctx := guarded.Store(empty{}, nil).(pool.Members), t.Context()
+	errs := map[string]error{}
+	_, errs["Get"] = s.Get(ctx, proxy.Key{})
+	_, errs["List"] = s.List(ctx)
+	_, errs["UpdateMeta"] = s.UpdateMeta(ctx, &proxy.Proxy{})
+	_, errs["UpdateStatus"] = s.UpdateStatus(ctx, &proxy.Proxy{})
+	_, errs["Put"] = s.Put(ctx, proxy.Key{}, proxy.Declaration{}, "")
+	for method, err := range errs {
+		if err == nil || !strings.Contains(err.Error(), method) || errors.Is(err, proxy.ErrNotFound) {
+			t.Errorf("%s: got error %v", method, err)
+		}
+	}
+	if p, err := s.UpdateMeta(ctx, &proxy.Proxy{Deleting: true}); p == nil || err != nil {
+		t.Errorf("the write that removes a record returns %v, %v", p, err)
 	}
 }
