@@ -24,6 +24,7 @@ import (
 // Fleet keeps proxies as they are declared, and leases them.
 type Fleet struct {
 	cfg          Config
+	guard        *panics.Guard
 	reconciler   *reconcile.Reconciler
 	scheduler    *scheduler.Scheduler
 	engine       *health.Engine
@@ -40,8 +41,9 @@ type Fleet struct {
 func New(c Config) (*Fleet, error) {
 	problems := c.validate()
 	c = c.withDefaults()
-	c = c.withGuards()
-	f := &Fleet{cfg: c, explainCalls: map[string]chan struct{}{}}
+	guard := panics.NewGuard(c.Logger, c.Recorder)
+	c = c.withGuards(guard)
+	f := &Fleet{cfg: c, guard: guard, explainCalls: map[string]chan struct{}{}}
 	for name := range c.Providers {
 		f.explainCalls[name] = make(chan struct{}, maxExplainCalls)
 	}
@@ -71,8 +73,7 @@ func New(c Config) (*Fleet, error) {
 }
 
 // withGuards turns the panics of the store and the providers into errors. The health engine guards the prober itself.
-func (c Config) withGuards() Config {
-	guard := panics.NewGuard(c.Logger, c.Recorder)
+func (c Config) withGuards(guard *panics.Guard) Config {
 	c.Store = guarded.Store(c.Store, guard)
 	c.Providers = maps.Clone(c.Providers)
 	for name, p := range c.Providers {
@@ -134,6 +135,7 @@ func (f *Fleet) Ready(ctx context.Context) error { return f.scheduler.Ready(ctx)
 // nil. It returns an error if the watch of the store is lost or a provider fails for good; a new Fleet can continue from the
 // same store. Run is called once. From the moment that it stops, the lease store answers with [lease.ErrStopped].
 func (f *Fleet) Run(ctx context.Context) error {
+	ctx = panics.NewContext(ctx, f.guard)
 	providers, stopProviders := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopProviders()
 	ctx, stop := context.WithCancel(ctx)

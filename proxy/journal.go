@@ -1,8 +1,10 @@
 package proxy
 
+import "context"
+
 // Journal makes the records of a [Memory] durable. Its methods are called one at a time, before the change is visible to
-// readers; when one fails the change does not happen, and its caller gets the error. Reads do not wait for it. A journal
-// neither keeps nor changes what it is given.
+// readers; when one fails the change does not happen, and its caller gets the error. A panic counts as a failure. Reads do
+// not wait for it, but all writes do, so each call needs a timeout of its own. A journal neither keeps nor changes what it is given.
 type Journal interface {
 	// Save stores a record, replacing any with the same key.
 	Save(r Record) error
@@ -36,15 +38,15 @@ func (b *batch) add(r *Record) {
 }
 
 // writeTo makes the batch durable. It has one write, unless j is a BatchJournal.
-func (b *batch) writeTo(j Journal) error {
+func (b *batch) writeTo(ctx context.Context, j Journal) error {
 	switch j := j.(type) {
 	case nil:
 		return nil
 	case BatchJournal:
-		return j.Commit(b.save, b.remove)
+		return callJournal(ctx, "Journal.Commit", func() error { return j.Commit(b.save, b.remove) })
 	}
 	if len(b.save) > 0 {
-		return j.Save(*b.save[0])
+		return callJournal(ctx, "Journal.Save", func() error { return j.Save(*b.save[0]) })
 	}
-	return j.Remove(b.remove[0])
+	return callJournal(ctx, "Journal.Remove", func() error { return j.Remove(b.remove[0]) })
 }

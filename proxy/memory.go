@@ -25,7 +25,8 @@ type MemoryConfig struct {
 	Records []Record
 }
 
-// Memory is a [Store] and a [Declarer] in the memory of this process. Its answers are never stale.
+// Memory is a [Store] and a [Declarer] in the memory of this process. Its answers are never stale. A panic of its Journal or
+// Secrets is an error of the call.
 type Memory struct {
 	cfg MemoryConfig
 	// life makes versions unique across processes, because idempotency tokens are derived from them.
@@ -52,6 +53,9 @@ var (
 // NewMemory makes a store.
 func NewMemory(cfg MemoryConfig) *Memory {
 	cfg.Fleet = cmp.Or(cfg.Fleet, strings.ToLower(rand.Text()))
+	if cfg.Secrets != nil {
+		cfg.Secrets = guardedSecrets{cfg.Secrets}
+	}
 	m := &Memory{cfg: cfg, life: rand.Text()[:8], staged: map[Key]*batch{}, table: newTable(), watchers: map[*watcher]bool{}}
 	for _, r := range cfg.Records {
 		m.Restore(r.clone())
@@ -128,11 +132,11 @@ func (m *Memory) Inputs(ctx context.Context, p *Proxy) (Inputs, error) {
 }
 
 // Put declares a proxy or changes its declaration.
-func (m *Memory) Put(_ context.Context, k Key, d Declaration, source string) (*Proxy, error) {
+func (m *Memory) Put(ctx context.Context, k Key, d Declaration, source string) (*Proxy, error) {
 	if err := errors.Join(ValidateKey(k), Validate(d.Spec)); err != nil {
 		return nil, fmt.Errorf("%.*s/%.*s: %w", maxQuoted, k.Namespace, maxQuoted, k.Name, err)
 	}
-	return m.write(k, func(old *Record) (*Record, error) {
+	return m.write(ctx, k, func(old *Record) (*Record, error) {
 		if old == nil {
 			old = &Record{Proxy: Proxy{Key: k, UID: uid(m.cfg.Fleet, k), Created: At(time.Now())}, Source: source}
 		} else if err := old.accepts(d, source); err != nil {
@@ -146,8 +150,8 @@ func (m *Memory) Put(_ context.Context, k Key, d Declaration, source string) (*P
 }
 
 // Delete removes a record, or marks it as being deleted where it has a finalizer.
-func (m *Memory) Delete(_ context.Context, k Key) error {
-	_, err := m.write(k, func(old *Record) (*Record, error) {
+func (m *Memory) Delete(ctx context.Context, k Key) error {
+	_, err := m.write(ctx, k, func(old *Record) (*Record, error) {
 		if old == nil || old.Deleting {
 			return old, nil
 		}
@@ -159,8 +163,8 @@ func (m *Memory) Delete(_ context.Context, k Key) error {
 }
 
 // DeleteUnchanged is like Delete, but returns [ErrConflict] unless the record has the UID and version of p.
-func (m *Memory) DeleteUnchanged(_ context.Context, p *Proxy) error {
-	_, err := m.update(p, func(r *Record) bool {
+func (m *Memory) DeleteUnchanged(ctx context.Context, p *Proxy) error {
+	_, err := m.update(ctx, p, func(r *Record) bool {
 		r.Deleting = true
 		return !p.Deleting
 	})
@@ -186,8 +190,8 @@ func (m *Memory) Declared(_ context.Context, source string) ([]Key, error) {
 }
 
 // UpdateMeta writes finalizer and annotations.
-func (m *Memory) UpdateMeta(_ context.Context, p *Proxy) (*Proxy, error) {
-	return m.update(p, func(r *Record) bool {
+func (m *Memory) UpdateMeta(ctx context.Context, p *Proxy) (*Proxy, error) {
+	return m.update(ctx, p, func(r *Record) bool {
 		same := r.Finalizer == p.Finalizer && maps.Equal(r.Annotations, p.Annotations)
 		r.Finalizer, r.Annotations = p.Finalizer, maps.Clone(p.Annotations)
 		return !same
@@ -195,8 +199,8 @@ func (m *Memory) UpdateMeta(_ context.Context, p *Proxy) (*Proxy, error) {
 }
 
 // UpdateStatus writes the status.
-func (m *Memory) UpdateStatus(_ context.Context, p *Proxy) (*Proxy, error) {
-	return m.update(p, func(r *Record) bool {
+func (m *Memory) UpdateStatus(ctx context.Context, p *Proxy) (*Proxy, error) {
+	return m.update(ctx, p, func(r *Record) bool {
 		same := r.Status.Equal(p.Status)
 		r.Status = p.Status.Clone()
 		return !same
@@ -205,8 +209,8 @@ func (m *Memory) UpdateStatus(_ context.Context, p *Proxy) (*Proxy, error) {
 
 // update lets change set fields in a shallow copy of the record that p was read from. It writes the copy if change reports a
 // difference.
-func (m *Memory) update(p *Proxy, change func(*Record) bool) (*Proxy, error) {
-	return m.write(p.Key, func(old *Record) (*Record, error) {
+func (m *Memory) update(ctx context.Context, p *Proxy, change func(*Record) bool) (*Proxy, error) {
+	return m.write(ctx, p.Key, func(old *Record) (*Record, error) {
 		switch {
 		case old == nil:
 			return nil, ErrNotFound

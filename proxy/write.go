@@ -1,6 +1,7 @@
 package proxy
 
 import (
+	"context"
 	"fmt"
 	"strconv"
 )
@@ -10,10 +11,10 @@ import (
 type edit func(old *Record) (*Record, error)
 
 // write applies an edit, and returns a copy of the result once it is durable and visible.
-func (m *Memory) write(k Key, e edit) (*Proxy, error) {
+func (m *Memory) write(ctx context.Context, k Key, e edit) (*Proxy, error) {
 	r, wait, err := m.stage(k, e)
 	if wait != nil {
-		err = wait()
+		err = wait(ctx)
 	}
 	switch {
 	case err != nil:
@@ -25,7 +26,7 @@ func (m *Memory) write(k Key, e edit) (*Proxy, error) {
 }
 
 // stage adds the result of an edit to a batch. If anything changes, the caller must call wait.
-func (m *Memory) stage(k Key, e edit) (r *Record, wait func() error, err error) {
+func (m *Memory) stage(k Key, e edit) (r *Record, wait func(context.Context) error, err error) {
 	m.writing.Lock()
 	defer m.writing.Unlock()
 	// An edit must not build on a write that may still fail.
@@ -47,9 +48,9 @@ func (m *Memory) stage(k Key, e edit) (r *Record, wait func() error, err error) 
 }
 
 // join returns the batch for the next write, and a function that waits for its commit. The caller holds m.writing.
-func (m *Memory) join() (*batch, func() error) {
+func (m *Memory) join() (*batch, func(context.Context) error) {
 	if b := m.open; b != nil {
-		return b, func() error {
+		return b, func(context.Context) error {
 			<-b.done
 			return b.err
 		}
@@ -59,21 +60,21 @@ func (m *Memory) join() (*batch, func() error) {
 	if _, ok := m.cfg.Journal.(BatchJournal); ok {
 		m.open = b
 	}
-	return b, func() error {
+	return b, func(ctx context.Context) error {
 		if previous != nil {
 			<-previous.done
 		}
-		return m.commit(b)
+		return m.commit(ctx, b)
 	}
 }
 
 // commit closes a batch to further writes, makes it durable, and then visible.
-func (m *Memory) commit(b *batch) error {
+func (m *Memory) commit(ctx context.Context, b *batch) error {
 	m.writing.Lock()
 	m.open = nil
 	m.writing.Unlock()
 
-	b.err = b.writeTo(m.cfg.Journal)
+	b.err = b.writeTo(ctx, m.cfg.Journal)
 
 	m.writing.Lock()
 	defer m.writing.Unlock()

@@ -27,7 +27,7 @@ func (s *Service) assemble() (err error) {
 		return err
 	}
 	guard := panics.NewGuard(s.cfg.Logger, s.metrics)
-	s.store = s.cfg.Store
+	s.guard, s.store = guard, s.cfg.Store
 	s.cfg.Store = guarded.Store(s.store, guard)
 	providers, err := openProviders(s.cfg, s.metrics, guard)
 	if err != nil {

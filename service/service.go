@@ -20,6 +20,7 @@ import (
 	"github.com/proxyfleet/fleet"
 	"github.com/proxyfleet/fleet/internal/decorator"
 	"github.com/proxyfleet/fleet/internal/diagnosis"
+	"github.com/proxyfleet/fleet/internal/panics"
 	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/listsource"
@@ -34,6 +35,7 @@ import (
 type Service struct {
 	cfg         Config
 	store       proxy.Store // that of cfg, without the guard against panics
+	guard       *panics.Guard
 	files       files
 	documents   *documents
 	metrics     *metrics.Metrics
@@ -101,6 +103,7 @@ func Start(ctx context.Context, c Config) (*Service, error) {
 // Run keeps the fleet until ctx ends, and returns nil when all parts have stopped. It stops with an error when the fleet fails
 // (see [fleet.Fleet.Run]) or a file takes no more writes; a new Service then continues from the stored state. It is called once.
 func (s *Service) Run(ctx context.Context) error {
+	ctx = panics.NewContext(ctx, s.guard)
 	if err := s.Apply(ctx); err != nil && ctx.Err() == nil {
 		s.end(err)
 		return err
