@@ -28,7 +28,7 @@ compare() {
 # Tests that use only the exported API count as programs. Those beside an export_test.go see more than that API.
 programs() {
 	local file
-	find examples -name '*.go' -not -path 'examples/colly/*' -not -path 'examples/tlsclient/*'
+	find examples -name '*.go' -not -path 'examples/colly/*' -not -path 'examples/postgres/*' -not -path 'examples/tlsclient/*'
 	for file in $(grep -rlE '^package [a-z0-9]+_test$' --include='*_test.go' . | sed 's|^\./||' | grep -vE '^examples/|(^|/)internal/'); do
 		if [[ $file == */example_test.go || ! -e $(dirname "$file")/export_test.go ]]; then
 			echo "$file"

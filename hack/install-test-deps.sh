@@ -39,6 +39,7 @@ need /usr/lib/python3/dist-packages/scrapy python3-scrapy
 need /usr/lib/python3/dist-packages/brotli.py python3-brotli
 need /usr/lib/python3/dist-packages/zstandard python3-zstandard
 need redis-server redis-server
+need pg_ctlcluster postgresql
 need /usr/lib/python3/dist-packages/requests python3-requests
 need /usr/lib/python3/dist-packages/aiohttp python3-aiohttp
 need /usr/lib/python3/dist-packages/selenium python3-selenium
@@ -127,7 +128,7 @@ apt-get install --quiet --yes --no-install-recommends "${missing[@]}"
 # Nor shall they start with the machine.
 if command -v systemctl >/dev/null; then
 	for service in squid:squid tinyproxy:tinyproxy dante-server:danted prometheus:prometheus containerd:containerd redis-server:redis-server \
-		nginx:nginx exim4-daemon-light:exim4; do
+		nginx:nginx postgresql:postgresql exim4-daemon-light:exim4; do
 		if [[ " ${missing[*]} " == *" ${service%:*} "* ]]; then
 			systemctl --quiet disable "${service#*:}"
 		fi

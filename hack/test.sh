@@ -156,6 +156,8 @@ else
 	cd ../..
 	cd examples/tlsclient # a module of its own
 	plain "no race detector" ./...
+	cd ../postgres # a module of its own
+	plain "no race detector" ./...
 	wait $beside || status=1
 	wait $waiting || status=1
 fi
