@@ -1,10 +1,10 @@
 package lease
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/text/causes"
@@ -453,9 +453,9 @@ func (m *Memory) addCause(r *request, e *NoMatch, now time.Time) {
 	e.QuotaReset = m.throttle.quotaReset(r, e, now)
 	switch {
 	case e.Unhealthy > e.Closed && !e.OverRate:
-		e.Failure = m.commonFailure(r, index.Unhealthy, now)
-	case e.AtCapacity > e.Paced && e.RetryAfter == 0 && !e.OverRate: // no lease will end
-		e.Failure = m.commonFailure(r, index.AtCapacity, now)
+		e.Failure = cmp.Or(m.commonFailure(r, now), m.unset.hint)
+	case e.AtCapacity > 0:
+		e.Failure = m.unset.hint
 	case e.Considered+e.Excluded == 0 && !e.Starting:
 		for _, s := range m.stalls {
 			if index.Matches(r.Selector, s.Attributes) {
@@ -466,41 +466,19 @@ func (m *Memory) addCause(r *request, e *NoMatch, now time.Time) {
 	}
 }
 
-// commonFailure returns the most common failure of the proxies that match a request and have an obstacle, or "".
-func (m *Memory) commonFailure(r *request, of index.Obstacle, now time.Time) string {
+// commonFailure returns the most common failure of the proxies that match a request, or "".
+func (m *Memory) commonFailure(r *request, now time.Time) string {
 	l := m.index.Pin(r.Selector, now)
 	defer m.index.Unpin(l)
 	var tally causes.Tally
 	for i := range min(l.Len(), failureSample) {
 		p, obstacle := l.At(i * sampleStride % l.Len())
-		if obstacle == of && p.node.Matches(r.Selector) && !r.excludes(p) {
-			tally.Add(p.candidate.Key, m.failureOf(p.candidate, of))
+		if obstacle == index.Unhealthy && p.node.Matches(r.Selector) && !r.excludes(p) {
+			tally.Add(p.candidate.Key, p.candidate.Failure)
 		}
 	}
 	if top := tally.Top(1); len(top) > 0 {
 		return top[0].Failure
 	}
 	return ""
-}
-
-// failureOf returns why a candidate has an obstacle, or "". It names the fields that a program has left unset. A store with
-// Config.Active gets its candidates from a prober, so its clients cannot set any.
-func (m *Memory) failureOf(c *Candidate, obstacle index.Obstacle) string {
-	if obstacle == index.Unhealthy && c.Failure != "" {
-		return c.Failure
-	}
-	if m.config.Active != nil || c.Starting || c.Draining {
-		return ""
-	}
-	var unset []string
-	if !c.Healthy {
-		unset = append(unset, "Candidate.Healthy")
-	}
-	if c.MaxLeases < 1 {
-		unset = append(unset, "Candidate.MaxLeases")
-	}
-	if len(unset) == 0 {
-		return ""
-	}
-	return "not offered: set " + strings.Join(unset, " and ")
 }

@@ -23,7 +23,10 @@ func (m *Memory) Set(c Candidate) {
 	defer m.unlock()
 	now := m.advance()
 	p := m.members.ensure(c.Key)
-	c.Key = p.candidate.Key // One copy of the string is enough.
+	c.Key = p.candidate.Key     // One copy of the string is enough.
+	if m.config.Active == nil { // otherwise a prober sets the fields
+		m.unset.note(&c)
+	}
 	c.Healthy = c.Healthy && !c.Draining
 	c.Attributes = c.selectable()
 	if p.known && maps.Equal(p.candidate.Attributes, c.Attributes) {

@@ -167,7 +167,7 @@ func answerOf(t *testing.T, m *lease.Memory, q question) (a reply) {
 		a.grant, a.err = m.Acquire(t.Context(), q.request)
 		if none, ok := errors.AsType[*lease.NoMatch](a.err); ok {
 			a.refusal, a.err = none, nil
-			a.refusal.RetryAfter = 0
+			a.refusal.RetryAfter, a.refusal.Failure = 0, "" // the model has only the counts
 		}
 	}
 	return a

@@ -57,6 +57,7 @@ type Memory struct {
 	fallbacks fallbackTable
 	demand    demandTable
 	closures  closureList
+	unset     unsetFields
 	note      string // see AmendNote
 	stalls    []Stall
 	log       logBuffer

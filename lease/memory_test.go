@@ -26,6 +26,7 @@ func TestMemory(t *testing.T) {
 		{"an unhealthy proxy is not leased", func(c crawler, m *lease.Memory) {
 			sick := proxy("a", 2)
 			sick.Healthy = false
+			m.Set(proxy("a", 2))
 			m.Set(sick)
 			c.getsNone(anyProxy, lease.NoMatch{Considered: 1, Unhealthy: 1})
 			m.Set(proxy("a", 2))

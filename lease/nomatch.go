@@ -36,7 +36,7 @@ type NoMatch struct {
 	Closed       int
 	ClosedReason string
 	// Failure is the most common Candidate.Failure of the Unhealthy ones, or empty. In a large fleet it is that of a sample.
-	// In a store that a program fills itself, it also names Candidate.Healthy and Candidate.MaxLeases if they are unset.
+	// If a program has never set both Candidate.Healthy and Candidate.MaxLeases, it names the missing field.
 	Failure string
 	// Stalled says why a pool adds no matching proxy, if none was considered. RetryAfter is then the time until it can.
 	Stalled string

@@ -622,6 +622,7 @@ func (w *walker) refused(r lease.Request, want lease.NoMatch, err error) {
 	if !ok {
 		w.Fatalf("Acquire(%+v): error is %v, want a NoMatch", r, err)
 	}
+	got.Failure = "" // the model has only the counts
 	if d := gocmp.Diff(want, *got); d != "" {
 		w.Fatalf("Acquire(%+v): numbers differ (-model +store):\n%s", r, d)
 	}
