@@ -1,7 +1,7 @@
 // Command embedded fetches pages through a fixed list of proxies: the lease store is in the process, and there is no fleet and no
 // API.
 //
-//	embedded -proxies URL,URL,… PAGE…
+//	embedded [-proxies FILE] PAGE…
 //
 // These proxies are not probed. One that fails gets no leases for a minute, as a minimal substitute for a
 // health check.
@@ -26,9 +26,13 @@ import (
 )
 
 func main() {
-	proxies := flag.String("proxies", "", "`URLs` of the proxies, with commas between them")
+	file := flag.String("proxies", "proxies.txt", "`file` with one proxy URL on each line")
 	flag.Parse()
-	if err := run(context.Background(), strings.Split(*proxies, ","), flag.Args(), os.Stdout); err != nil {
+	list, err := os.ReadFile(*file)
+	if err == nil {
+		err = run(context.Background(), strings.Fields(string(list)), flag.Args(), os.Stdout)
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "embedded:", err)
 		os.Exit(1)
 	}
