@@ -9,11 +9,13 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"time"
 
 	"go.opentelemetry.io/otel/trace"
 	"go.opentelemetry.io/otel/trace/noop"
 
 	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/internal/stuck"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -54,6 +56,8 @@ type Config struct {
 	ExternalWorkers int
 	// Intervals are how long the fleet waits. Each has a default.
 	Intervals Intervals
+	// ShutdownTimeout is how long [Fleet.Run] waits for its parts when it stops. Defaults to 25s.
+	ShutdownTimeout time.Duration
 	// Recorder counts passes and changes of phase. Health and Lease have their own. Defaults to none.
 	Recorder Recorder
 	// Logger gets one line for each event that an operator would act on. Defaults to none.
@@ -75,6 +79,9 @@ func (c Config) validate() error {
 	}
 	if c.ExternalWorkers < 0 {
 		problems = append(problems, problem("ExternalWorkers", "must not be negative, but is %d", c.ExternalWorkers))
+	}
+	if c.ShutdownTimeout < 0 {
+		problems = append(problems, problem("ShutdownTimeout", "must not be negative, but is %v", c.ShutdownTimeout))
 	}
 	if c.Prober != nil && c.Health.Prober != nil {
 		problems = append(problems, problem("Prober", "must not be set with Health.Prober"))
@@ -108,6 +115,7 @@ func problem(field, format string, args ...any) error {
 
 func (c Config) withDefaults() Config {
 	c.Intervals = c.Intervals.WithDefaults()
+	c.ShutdownTimeout = cmp.Or(c.ShutdownTimeout, stuck.DefaultTimeout)
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/internal/stuck"
 	"github.com/proxyfleet/fleet/internal/text/message"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/provider"
@@ -107,7 +108,7 @@ func (f *Fleet) askProvider(ctx context.Context, p *proxy.Proxy) *Observed {
 	if prov == nil {
 		return &Observed{Err: fmt.Errorf("no provider %q is configured", instance.Provider)}
 	}
-	ctx, cancel := context.WithTimeout(ctx, explainTimeout)
+	ctx, cancel := context.WithTimeout(stuck.Await(ctx), explainTimeout)
 	defer cancel()
 	calls := f.explainCalls[instance.Provider]
 	select {

@@ -16,8 +16,10 @@ import (
 	"github.com/proxyfleet/fleet/internal/guarded"
 	"github.com/proxyfleet/fleet/internal/panics"
 	"github.com/proxyfleet/fleet/internal/scheduler"
+	"github.com/proxyfleet/fleet/internal/stuck"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/provider"
+	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/reconcile"
 )
 
@@ -25,6 +27,7 @@ import (
 type Fleet struct {
 	cfg          Config
 	guard        *panics.Guard
+	calls        *stuck.Calls
 	reconciler   *reconcile.Reconciler
 	scheduler    *scheduler.Scheduler
 	engine       *health.Engine
@@ -41,9 +44,9 @@ type Fleet struct {
 func New(c Config) (*Fleet, error) {
 	problems := c.validate()
 	c = c.withDefaults()
-	guard := panics.NewGuard(c.Logger, c.Recorder)
-	c = c.withGuards(guard)
-	f := &Fleet{cfg: c, guard: guard, explainCalls: map[string]chan struct{}{}}
+	guard, calls := panics.NewGuard(c.Logger, c.Recorder), stuck.NewCalls(c.Logger)
+	c = c.withGuards(guard, calls)
+	f := &Fleet{cfg: c, guard: guard, calls: calls, explainCalls: map[string]chan struct{}{}}
 	for name := range c.Providers {
 		f.explainCalls[name] = make(chan struct{}, maxExplainCalls)
 	}
@@ -72,15 +75,30 @@ func New(c Config) (*Fleet, error) {
 	return f, nil
 }
 
-// withGuards turns the panics of the store and the providers into errors. The health engine guards the prober itself.
-func (c Config) withGuards(guard *panics.Guard) Config {
-	c.Store = guarded.Store(c.Store, guard)
+// withGuards turns the panics and overdue reads of the store and the providers into errors. The health engine guards the prober itself.
+func (c Config) withGuards(guard *panics.Guard, calls *stuck.Calls) Config {
+	c.Store = guarded.Store(c.Store, guard, calls)
+	c.PermitCreate, c.PermitReplace = tracked(calls, "PermitCreate", c.PermitCreate), tracked(calls, "PermitReplace", c.PermitReplace)
+	c.Health.Recorder = guarded.HealthRecorder(c.Health.Recorder, calls)
 	c.Providers = maps.Clone(c.Providers)
 	for name, p := range c.Providers {
 		warnIfHidden(c.Logger, name, p)
-		c.Providers[name] = guarded.Provider(p, guard)
+		c.Providers[name] = guarded.Provider(name, p, guard, calls)
 	}
 	return c
+}
+
+type permit = func(context.Context, *proxy.Proxy) (refusal string, err error)
+
+// tracked lets a shutdown name a call of ask, which may be nil.
+func tracked(calls *stuck.Calls, name string, ask permit) permit {
+	if ask == nil {
+		return nil
+	}
+	return func(ctx context.Context, p *proxy.Proxy) (string, error) {
+		defer calls.Track(ctx, name)()
+		return ask(ctx, p)
+	}
 }
 
 // warnIfHidden names the optional interfaces that a provider has lost to a wrapper.
@@ -134,20 +152,50 @@ func (f *Fleet) Ready(ctx context.Context) error { return f.scheduler.Ready(ctx)
 // Run runs the fleet until ctx ends. It then stops the passes, which cancel their provider calls, stops the providers, and returns
 // nil. It returns an error if the watch of the store is lost or a provider fails for good; a new Fleet can continue from the
 // same store. Run is called once. From the moment that it stops, the lease store answers with [lease.ErrStopped].
+//
+// If a part has not stopped after [Config.ShutdownTimeout], Run abandons it and returns an error that names it. The program should
+// then exit. The record of an abandoned Create already names its instance, so the next Fleet adopts or deletes it.
 func (f *Fleet) Run(ctx context.Context) error {
-	ctx = panics.NewContext(ctx, f.guard)
+	ctx = stuck.NewContext(panics.NewContext(ctx, f.guard), f.calls)
 	providers, stopProviders := context.WithCancel(context.WithoutCancel(ctx))
 	defer stopProviders()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
+	failures := make(chan error, 1) // holds the first
+	fail := func(err error) {
+		select {
+		case failures <- err:
+		default:
+		}
+		stop()
+	}
+	err := f.calls.Run(ctx, f.cfg.ShutdownTimeout, func() { f.runParts(ctx, providers, stopProviders, fail) })
+	if err != nil {
+		err = fmt.Errorf("fleet: %w", err)
+	}
+	select {
+	case failure := <-failures:
+		return errors.Join(failure, err)
+	default:
+		return err
+	}
+}
+
+// named lets a shutdown name a part, which may wait for a custom policy, recorder or log handler.
+func (f *Fleet) named(name string, run func(context.Context) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		defer f.calls.Track(ctx, name)()
+		return run(ctx)
+	}
+}
+
+// runParts runs the parts until ctx ends. The providers have their own context, because they stop last.
+func (f *Fleet) runParts(ctx, providers context.Context, stopProviders func(), fail func(error)) {
 	var running, passing sync.WaitGroup
-	var first sync.Once
-	var failure error
 	start := func(group *sync.WaitGroup, given context.Context, what string, run func(context.Context) error) {
 		group.Go(func() {
 			if err := run(given); err != nil && ctx.Err() == nil { // errors during shutdown are expected
-				first.Do(func() { failure = fmt.Errorf("fleet: %s: %w", what, err) })
-				stop()
+				fail(fmt.Errorf("fleet: %s: %w", what, err))
 			}
 		})
 	}
@@ -160,15 +208,16 @@ func (f *Fleet) Run(ctx context.Context) error {
 	case panics.Is(err): // any other error means that the fleet is stopping
 		start(&passing, ctx, "start", func(context.Context) error { return err })
 	case err == nil:
-		start(&passing, ctx, "probes", f.engine.Run)
-		start(&passing, ctx, "watch of the store", f.scheduler.Run)
+		start(&passing, ctx, "probes", f.named("the health engine", f.engine.Run))
+		start(&passing, ctx, "watch of the store", f.named("the reconciler", f.scheduler.Run))
 	}
 	<-ctx.Done()
+	stopped := f.calls.Track(ctx, "the lease store")
 	f.leases.Stop() // the proxies are no longer probed
+	stopped()
 	passing.Wait()
 	stopProviders()
 	running.Wait()
-	return failure
 }
 
 // Pause stops reconciling until resume is called: it cancels the passes in progress and waits for them, and the fleet then writes

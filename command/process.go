@@ -123,6 +123,7 @@ func (p *process) listenBesideAPI() (err error) {
 func (p *process) serviceConfig(set *manifest.Set) service.Config {
 	o, c := p.options, p.options.service
 	c.Lease.Policy = o.policy.value()
+	c.ShutdownTimeout = o.shutdownTimeout
 	c.Checks.Off = c.Checks.Interval == 0
 	c.Documents = service.Documents{Sources: o.sources(), Loaded: set, AllowDelete: o.allowDelete, Poll: o.documentsPoll}
 	if p.gateway != nil && c.Health.Prober == nil {

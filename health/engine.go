@@ -26,6 +26,7 @@ type Engine struct {
 	late    throttle
 	local   throttle
 	noExit  throttle
+	overdue overdueCalls
 
 	mu       sync.Mutex
 	entries  map[string]*entry
@@ -51,6 +52,7 @@ func New(cfg Config) (*Engine, error) {
 		urls:     urlTable{},
 		schedule: schedule{failingSlots: (cfg.Workers + 1) / 2},
 		entries:  map[string]*entry{},
+		overdue:  overdueCalls{of: map[instance]int{}},
 
 		demand:         demand{latest: time.Now()},
 		fallbackDemand: demand{latest: time.Now()},
@@ -170,8 +172,8 @@ func (e *Engine) lookup(key string) (*entry, bool) {
 	return known, ok && !known.removed
 }
 
-// Run probes until ctx ends, waits for the probes under way, whose results it drops, and returns nil. A second Run at the
-// same time is an error; a later one goes on with what the engine knows.
+// Run probes until ctx ends, waits for the probes under way until they are overdue, drops their results, and returns nil. A second
+// Run at the same time is an error; a later one goes on with what the engine knows.
 //
 // The next probe of a target is due one interval after the start of the last, less a random part of up to a tenth that spreads
 // out the probes of targets that were set together. A probe that outlasts its interval is followed by the next as it ends.

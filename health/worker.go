@@ -9,8 +9,6 @@ import (
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/codes"
 	"go.opentelemetry.io/otel/trace"
-
-	"github.com/proxyfleet/fleet/internal/panics"
 )
 
 // probe is a running probe.
@@ -109,7 +107,7 @@ func (e *Engine) request(ctx context.Context, t Target) Result {
 	ctx, span := e.tracer.Start(ctx, "health.probe", trace.WithNewRoot(), trace.WithAttributes(attribute.String("proxy", t.Key)))
 	defer span.End()
 	r, err := e.callProber(ctx, t)
-	if err != nil { // it counts as a failure, because probers tend to panic over a proxy that does not answer
+	if err != nil { // it counts as a failure, because probers tend to panic or hang over a proxy that does not answer
 		r = Result{Party: PartyConfig, Message: err.Error()}
 	}
 	if r.At.IsZero() {
@@ -120,12 +118,6 @@ func (e *Engine) request(ctx context.Context, t Target) Result {
 		span.SetStatus(codes.Error, r.Message)
 	}
 	return r
-}
-
-// callProber returns an error only after a panic.
-func (e *Engine) callProber(ctx context.Context, t Target) (_ Result, err error) {
-	defer e.guard.Recover(panics.Prober, "Probe", &err)
-	return e.cfg.Prober.Probe(ctx, t), nil
 }
 
 // finish counts the results of a probe, and puts the target back into the schedule.

@@ -10,6 +10,7 @@ import (
 	"github.com/proxyfleet/fleet/internal/decorator"
 	"github.com/proxyfleet/fleet/internal/guarded"
 	"github.com/proxyfleet/fleet/internal/panics"
+	"github.com/proxyfleet/fleet/internal/stuck"
 	"github.com/proxyfleet/fleet/internal/text/label"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/metrics"
@@ -27,9 +28,9 @@ func (s *Service) assemble() (err error) {
 		return err
 	}
 	guard := panics.NewGuard(s.cfg.Logger, s.metrics)
-	s.guard, s.store = guard, s.cfg.Store
-	s.cfg.Store = guarded.Store(s.store, guard)
-	providers, err := openProviders(s.cfg, s.metrics, guard)
+	s.guard, s.calls, s.store = guard, stuck.NewCalls(s.cfg.Logger), s.cfg.Store
+	s.cfg.Store = guarded.Store(s.store, guard, s.calls)
+	providers, err := openProviders(s.cfg, s.metrics, guard, s.calls)
 	if err != nil {
 		return err
 	}
@@ -76,14 +77,14 @@ func newMetrics(c Config) (_ *metrics.Metrics, err error) {
 }
 
 // openProviders returns the providers by name, with a guard, metrics and spans around their calls.
-func openProviders(c Config, m *metrics.Metrics, guard *panics.Guard) (map[string]provider.Provider, error) {
+func openProviders(c Config, m *metrics.Metrics, guard *panics.Guard, calls *stuck.Calls) (map[string]provider.Provider, error) {
 	env := provider.Environment{Fleet: c.Fleet, StateDir: c.ProviderDir, Kubeconfig: c.Kubeconfig, Logger: c.Logger, TracerProvider: c.TracerProvider}
 	providers, err := provider.Open(c.Providers, c.ProviderTypes, env)
 	if err != nil {
 		return nil, err
 	}
 	for name, p := range providers {
-		providers[name] = provider.WithTracing(provider.WithRecorder(guarded.Provider(p, guard), name, m), name, c.TracerProvider)
+		providers[name] = provider.WithTracing(provider.WithRecorder(guarded.Provider(name, p, guard, calls), name, m), name, c.TracerProvider)
 	}
 	return providers, nil
 }
@@ -119,6 +120,7 @@ func (s *Service) newFleet(providers map[string]provider.Provider) (*fleet.Fleet
 		Lease:           c.Lease,
 		ExternalWorkers: writers,
 		Intervals:       c.Intervals,
+		ShutdownTimeout: c.ShutdownTimeout,
 		Recorder:        m,
 		Logger:          c.Logger,
 		TracerProvider:  c.TracerProvider,

@@ -16,6 +16,7 @@ import (
 	"github.com/proxyfleet/fleet/discovery"
 	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/internal/file/misplaced"
+	"github.com/proxyfleet/fleet/internal/stuck"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/listsource"
 	"github.com/proxyfleet/fleet/manifest"
@@ -86,6 +87,8 @@ type Config struct {
 	Checks Checks
 	// GC configures garbage collection. Each field has a default.
 	GC GC
+	// ShutdownTimeout is how long [Service.Run] and [Service.Close] wait for the parts to stop. Defaults to 25s.
+	ShutdownTimeout time.Duration
 
 	// API configures [Service.Handler]; most programs set only its Token. The service sets the fields that connect the API to
 	// the fleet, the log, the spans and the metrics. Ready is a further condition of [Service.Ready]. Backup defaults to a copy
@@ -140,6 +143,7 @@ func (c Config) validate() error {
 		refuse(misplaced.Path(c.StateFile) != nil, "StateFile", misplaced.ErrPath.Error()),
 		refuse(misplaced.Path(c.LeaseFile) != nil, "LeaseFile", misplaced.ErrPath.Error()),
 		refuse(misplaced.Path(c.ProviderDir) != nil, "ProviderDir", misplaced.ErrPath.Error()),
+		refuse(c.ShutdownTimeout < 0, "ShutdownTimeout", "must not be negative"),
 		refuse(c.Documents.Poll < 0, "Documents.Poll", "must not be negative"),
 		refuse(c.LeaseFile != "" && c.Lease.Log != nil, "LeaseFile", "must not be set with Lease.Log"),
 		refuse(c.LeaseFile != "" && filepath.Clean(c.LeaseFile) == filepath.Clean(c.StateFile), "LeaseFile", "must differ from StateFile"),
@@ -171,6 +175,7 @@ func (c Config) inMemory() bool { return c.StateFile == "" && c.Store == nil }
 
 // withDefaults fills in the defaults, and what the open files provide.
 func (c Config) withDefaults(f files) Config {
+	c.ShutdownTimeout = cmp.Or(c.ShutdownTimeout, stuck.DefaultTimeout)
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/proxyfleet/fleet/internal/diagnosis"
 	"github.com/proxyfleet/fleet/internal/panics"
 	"github.com/proxyfleet/fleet/internal/pause"
+	"github.com/proxyfleet/fleet/internal/stuck"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/listsource"
 	"github.com/proxyfleet/fleet/metrics"
@@ -31,11 +32,15 @@ import (
 	"github.com/proxyfleet/fleet/store/bolt"
 )
 
+// fleetMargin lets the shutdown of the fleet time out before that of the service, which reports its error.
+const fleetMargin = time.Second
+
 // Service is one complete fleet. It runs once. Its methods may be called concurrently, except for Apply and Close.
 type Service struct {
 	cfg         Config
 	store       proxy.Store // that of cfg, without the guard against panics
 	guard       *panics.Guard
+	calls       *stuck.Calls
 	files       files
 	documents   *documents
 	metrics     *metrics.Metrics
@@ -102,52 +107,86 @@ func Start(ctx context.Context, c Config) (*Service, error) {
 
 // Run keeps the fleet until ctx ends, and returns nil when all parts have stopped. It stops with an error when the fleet fails
 // (see [fleet.Fleet.Run]) or a file takes no more writes; a new Service then continues from the stored state. It is called once.
-func (s *Service) Run(ctx context.Context) error {
-	ctx = panics.NewContext(ctx, s.guard)
-	if err := s.Apply(ctx); err != nil && ctx.Err() == nil {
-		s.end(err)
+//
+// If a part has not stopped after [Config.ShutdownTimeout], Run abandons it and returns an error that names it. The program should
+// then exit.
+func (s *Service) Run(ctx context.Context) (err error) {
+	ctx, stop := context.WithCancel(stuck.NewContext(panics.NewContext(ctx, s.guard), s.calls))
+	result := make(chan error, 1)
+	abandoned := s.calls.Run(ctx, s.cfg.ShutdownTimeout+fleetMargin, func() {
+		defer stop()
+		s.runParts(ctx, stop, result)
+	})
+	select {
+	case err = <-result:
+	default:
+	}
+	if abandoned != nil {
+		s.announceEnd(nil) // the lease store may be stuck too
+		return errors.Join(err, fmt.Errorf("service: %w", abandoned))
+	}
+	if s.fileErr = s.files.err(); errors.Is(err, s.fileErr) {
 		return err
 	}
-	ctx, stop := context.WithCancel(ctx)
+	return errors.Join(err, s.fileErr)
+}
+
+// runParts runs the parts until ctx ends or one fails. It sends the error of the start or of the fleet before it waits for the others.
+func (s *Service) runParts(ctx context.Context, stop func(), result chan<- error) {
+	if err := s.Apply(ctx); err != nil && ctx.Err() == nil {
+		result <- err
+		s.end(err)
+		return
+	}
 	var parts sync.WaitGroup
-	parts.Go(func() {
+	start := func(name string, run func()) {
+		parts.Go(func() {
+			defer s.calls.Track(ctx, name)()
+			run()
+		})
+	}
+	start("the lease store", func() {
 		s.files.waitForFailure(ctx, s.cfg.Logger)
 		s.end(s.files.err())
 		stop()
 	})
+	loaded := s.calls.Track(ctx, "the byte limits")
 	s.limits.Load(ctx)
-	parts.Go(func() { s.limits.Run(ctx) })
-	parts.Go(func() { s.watchSelectors(ctx) })
+	loaded()
+	start("the byte limits", func() { s.limits.Run(ctx) })
+	start("the selectors", func() { s.watchSelectors(ctx) })
 	if s.sources != nil {
+		restored := s.calls.Track(ctx, "the sources")
 		s.sources.Restore(ctx)
-		parts.Go(func() { s.changes.Do(ctx, s.sources.Run) })
+		restored()
+		start("the sources", func() { s.changes.Do(ctx, s.sources.Run) })
 	}
-	parts.Go(func() { s.documents.run(ctx, s.cfg.Documents) })
-	parts.Go(func() { s.changes.Do(ctx, s.collector.run) })
-	parts.Go(func() { s.changes.Do(ctx, s.runPools) })
-	parts.Go(func() { s.logFindings(ctx) })
+	start("the manifests", func() { s.documents.run(ctx, s.cfg.Documents) })
+	start("garbage collection", func() { s.changes.Do(ctx, s.collector.run) })
+	start("the pools", func() { s.changes.Do(ctx, s.runPools) })
+	start("the findings", func() { s.logFindings(ctx) })
 	if !s.cfg.Checks.Off {
-		parts.Go(func() { _ = s.monitor.Run(ctx) }) // fails only when called twice
+		start("the checks of providers", func() { _ = s.monitor.Run(ctx) }) // fails only when called twice
 	}
 	err := s.fleet.Run(ctx)
+	result <- err
 	if err != nil && s.stop != nil { // after Start, no caller gets the error before Close
 		s.cfg.Logger.Error("the service has stopped, and grants no more leases", "err", err)
 	}
 	s.end(cmp.Or(err, s.files.err()))
 	stop()
 	parts.Wait()
-	s.fileErr = s.files.err()
-	return errors.Join(err, s.fileErr)
 }
 
 // Close closes the files and removes the fleet's series from the metrics. Call it after Start, after Run has returned, or
-// instead of Run. Requests for leases then fail at once with [lease.ErrStopped]. Further calls do nothing.
+// instead of Run. Requests for leases then fail at once with [lease.ErrStopped]. Further calls do nothing. After Start, Close
+// waits for the parts as Run does, and returns its error.
 func (s *Service) Close() (err error) {
 	s.closeOnce.Do(func() {
 		if s.stop != nil {
 			err = s.stop()
 		}
-		if s.fleet != nil {
+		if s.fleet != nil && !s.stopping() {
 			s.end(nil) // if Run was never called
 		}
 		if s.metrics != nil {
@@ -193,9 +232,13 @@ func (s *Service) Err() error {
 
 // end stops the leases, and the requests that wait for the service.
 func (s *Service) end(failure error) {
+	s.fleet.Leases().Stop()
+	s.announceEnd(failure)
+}
+
+func (s *Service) announceEnd(failure error) {
 	s.endOnce.Do(func() {
 		s.failure = failure
-		s.fleet.Leases().Stop()
 		close(s.ending)
 	})
 }

@@ -8,15 +8,16 @@ import (
 
 	"github.com/proxyfleet/fleet/internal/decorator"
 	"github.com/proxyfleet/fleet/internal/panics"
+	"github.com/proxyfleet/fleet/internal/stuck"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
 // Store returns s with a guard around all its methods. The result declares proxies, and holds the members of pools, if s does.
-func Store(s proxy.Store, g *panics.Guard) proxy.Store {
+func Store(s proxy.Store, g *panics.Guard, calls *stuck.Calls) proxy.Store {
 	if _, own := s.(*proxy.Memory); own { // behind a wrapper, proxy.View would copy every record
 		return s
 	}
-	guarded := store{s, g}
+	guarded := store{s, g, calls}
 	d, ok := s.(proxy.Declarer)
 	if !ok {
 		return guarded
@@ -38,6 +39,7 @@ func present(method string, p *proxy.Proxy, err error) (*proxy.Proxy, error) {
 type store struct {
 	inner proxy.Store
 	guard *panics.Guard
+	calls *stuck.Calls
 }
 
 func (s store) Unwrap() proxy.Store {
@@ -47,49 +49,52 @@ func (s store) Unwrap() proxy.Store {
 	return s.inner
 }
 
-func (s store) Get(ctx context.Context, k proxy.Key) (_ *proxy.Proxy, err error) {
-	defer s.guard.Recover(panics.ProxyStore, "Get", &err)
-	p, err := s.inner.Get(ctx, k)
+// callStore makes a call through stuck.Read or stuck.Write.
+func callStore[T any](ctx context.Context, s store, through watcherOf[T], method string, do func(context.Context) (T, error)) (T, error) {
+	return through(ctx, s.calls, "Store."+method, func(ctx context.Context) (_ T, err error) {
+		defer s.guard.Recover(panics.ProxyStore, method, &err)
+		return do(ctx)
+	})
+}
+
+func (s store) Get(ctx context.Context, k proxy.Key) (*proxy.Proxy, error) {
+	p, err := callStore(ctx, s, stuck.Read, "Get", func(ctx context.Context) (*proxy.Proxy, error) { return s.inner.Get(ctx, k) })
 	return present("Get", p, err)
 }
 
-func (s store) List(ctx context.Context) (_ []*proxy.Proxy, err error) {
-	defer s.guard.Recover(panics.ProxyStore, "List", &err)
-	all, err := s.inner.List(ctx)
+func (s store) List(ctx context.Context) ([]*proxy.Proxy, error) {
+	all, err := callStore(ctx, s, stuck.Read, "List", s.inner.List)
 	if err == nil && slices.Contains(all, nil) {
 		return nil, errors.New("the proxy store has returned a nil record from List")
 	}
 	return all, err
 }
 
-func (s store) Live(ctx context.Context) (_ map[string]proxy.Held, err error) {
-	defer s.guard.Recover(panics.ProxyStore, "Live", &err)
-	return s.inner.Live(ctx)
+func (s store) Live(ctx context.Context) (map[string]proxy.Held, error) {
+	return callStore(ctx, s, stuck.Read, "Live", s.inner.Live)
 }
 
 func (s store) Watch(ctx context.Context, fn func(proxy.Key)) (err error) {
+	defer s.calls.Track(ctx, "Store.Watch")()
 	defer s.guard.Recover(panics.ProxyStore, "Watch", &err)
 	return s.inner.Watch(ctx, fn)
 }
 
-func (s store) UpdateMeta(ctx context.Context, p *proxy.Proxy) (_ *proxy.Proxy, err error) {
-	defer s.guard.Recover(panics.ProxyStore, "UpdateMeta", &err)
-	stored, err := s.inner.UpdateMeta(ctx, p)
+func (s store) UpdateMeta(ctx context.Context, p *proxy.Proxy) (*proxy.Proxy, error) {
+	stored, err := callStore(ctx, s, stuck.Write, "UpdateMeta", func(ctx context.Context) (*proxy.Proxy, error) { return s.inner.UpdateMeta(ctx, p) })
 	if stored == nil && err == nil && p.Deleting && !p.Finalizer { // the write has removed the record
 		return p.Clone(), nil
 	}
 	return present("UpdateMeta", stored, err)
 }
 
-func (s store) UpdateStatus(ctx context.Context, p *proxy.Proxy) (_ *proxy.Proxy, err error) {
-	defer s.guard.Recover(panics.ProxyStore, "UpdateStatus", &err)
-	stored, err := s.inner.UpdateStatus(ctx, p)
+func (s store) UpdateStatus(ctx context.Context, p *proxy.Proxy) (*proxy.Proxy, error) {
+	stored, err := callStore(ctx, s, stuck.Write, "UpdateStatus", func(ctx context.Context) (*proxy.Proxy, error) { return s.inner.UpdateStatus(ctx, p) })
 	return present("UpdateStatus", stored, err)
 }
 
-func (s store) Inputs(ctx context.Context, p *proxy.Proxy) (_ proxy.Inputs, err error) {
-	defer s.guard.Recover(panics.ProxyStore, "Inputs", &err)
-	return s.inner.Inputs(ctx, p)
+func (s store) Inputs(ctx context.Context, p *proxy.Proxy) (proxy.Inputs, error) {
+	return callStore(ctx, s, stuck.Read, "Inputs", func(ctx context.Context) (proxy.Inputs, error) { return s.inner.Inputs(ctx, p) })
 }
 
 type declarer struct {
@@ -97,20 +102,18 @@ type declarer struct {
 	declarations proxy.Declarer
 }
 
-func (s declarer) Put(ctx context.Context, k proxy.Key, d proxy.Declaration, source string) (_ *proxy.Proxy, err error) {
-	defer s.guard.Recover(panics.ProxyStore, "Put", &err)
-	stored, err := s.declarations.Put(ctx, k, d, source)
+func (s declarer) Put(ctx context.Context, k proxy.Key, d proxy.Declaration, source string) (*proxy.Proxy, error) {
+	stored, err := callStore(ctx, s.store, stuck.Write, "Put", func(ctx context.Context) (*proxy.Proxy, error) { return s.declarations.Put(ctx, k, d, source) })
 	return present("Put", stored, err)
 }
 
-func (s declarer) Delete(ctx context.Context, k proxy.Key) (err error) {
-	defer s.guard.Recover(panics.ProxyStore, "Delete", &err)
-	return s.declarations.Delete(ctx, k)
+func (s declarer) Delete(ctx context.Context, k proxy.Key) error {
+	_, err := callStore(ctx, s.store, stuck.Write, "Delete", func(ctx context.Context) (any, error) { return nil, s.declarations.Delete(ctx, k) })
+	return err
 }
 
-func (s declarer) Declared(ctx context.Context, source string) (_ []proxy.Key, err error) {
-	defer s.guard.Recover(panics.ProxyStore, "Declared", &err)
-	return s.declarations.Declared(ctx, source)
+func (s declarer) Declared(ctx context.Context, source string) ([]proxy.Key, error) {
+	return callStore(ctx, s.store, stuck.Read, "Declared", func(ctx context.Context) ([]proxy.Key, error) { return s.declarations.Declared(ctx, source) })
 }
 
 // conditionalDeleter is what pool.Members adds to a store that declares.
@@ -123,9 +126,9 @@ type members struct {
 	deleter conditionalDeleter
 }
 
-func (s members) DeleteUnchanged(ctx context.Context, p *proxy.Proxy) (err error) {
-	defer s.guard.Recover(panics.ProxyStore, "DeleteUnchanged", &err)
-	return s.deleter.DeleteUnchanged(ctx, p)
+func (s members) DeleteUnchanged(ctx context.Context, p *proxy.Proxy) error {
+	_, err := callStore(ctx, s.store, stuck.Write, "DeleteUnchanged", func(ctx context.Context) (any, error) { return nil, s.deleter.DeleteUnchanged(ctx, p) })
+	return err
 }
 
 // warnings is reconcile.Warner.

@@ -22,7 +22,7 @@ type hollow struct {
 
 // The tests of package service have the methods of proxy.Store, and those of providers.
 func TestOptionalMethodsOfAStoreAreGuarded(t *testing.T) {
-	s := guarded.Store(hollow{}, nil)
+	s := guarded.Store(hollow{}, nil, nil)
 	members, ctx := s.(pool.Members), t.Context()
 	_, put := members.Put(ctx, proxy.Key{}, proxy.Declaration{}, "")
 	_, declared := members.Declared(ctx, "")
@@ -36,7 +36,7 @@ func TestOptionalMethodsOfAStoreAreGuarded(t *testing.T) {
 }
 
 func TestStoreGainsNoInterface(t *testing.T) {
-	s := guarded.Store(struct{ proxy.Store }{}, nil)
+	s := guarded.Store(struct{ proxy.Store }{}, nil, nil)
 	_, declares := s.(proxy.Declarer)
 	_, warns := decorator.As[reconcile.Warner](s)
 	if declares || warns {
@@ -56,7 +56,7 @@ func (empty) Put(context.Context, proxy.Key, proxy.Declaration, string) (*proxy.
 }
 
 func TestNilRecordIsAnErrorThatNamesTheMethod(t *testing.T) {
-	s, ctx := guarded.Store(empty{}, nil).(pool.Members), t.Context()
+	s, ctx := guarded.Store(empty{}, nil, nil).(pool.Members), t.Context()
 	errs := map[string]error{}
 	_, errs["Get"] = s.Get(ctx, proxy.Key{})
 	_, errs["List"] = s.List(ctx)

@@ -1,0 +1,42 @@
+package stuck
+
+import (
+	"context"
+	"log/slog"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestOverdueReadsAreBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, released := NewCalls(slog.New(slog.DiscardHandler)), make(chan struct{})
+		var begun atomic.Int32
+		read := func(name string, takes func()) error {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			_, err := Read(ctx, c, name, func(context.Context) (int32, error) {
+				defer takes()
+				return begun.Add(1), nil
+			})
+			return err
+		}
+		for range 2 * maxOverdue {
+			if read("Get", func() { <-released }) == nil {
+				t.Fatal("a read that has not returned succeeds")
+			}
+		}
+		if n := begun.Load(); n != maxOverdue {
+			t.Errorf("%d calls have begun, want %d", n, maxOverdue)
+		}
+		if err := read("List", func() { time.Sleep(grace) }); err != nil {
+			t.Errorf("another read, which returns within the grace period: %v", err)
+		}
+		close(released)
+		synctest.Wait()
+		if err := read("Get", func() {}); err != nil {
+			t.Errorf("after the calls have returned: %v", err)
+		}
+	})
+}
