@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/pause"
+	"github.com/proxyfleet/fleet/internal/stuck"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/manifest"
 	"github.com/proxyfleet/fleet/service"
@@ -88,7 +89,7 @@ func (t *tenure) holdLog(ctx context.Context) error {
 	}
 	return r.engine.hold(ctx, func(log LeaseLog) error {
 		err := t.runOver(ctx, log)
-		if term := *t.term.Load(); term.Err() != nil && errors.Is(err, log.Err()) {
+		if term := *t.term.Load(); term.Err() != nil && errors.Is(err, log.Err()) && !errors.Is(err, stuck.ErrAbandoned) {
 			return nil // the next leader has taken the log
 		}
 		return err

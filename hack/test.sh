@@ -156,7 +156,8 @@ else
 	cd ../..
 	cd examples/tlsclient # a module of its own
 	plain "no race detector" ./...
-	cd ../postgres # a module of its own
+	cd ../..
+	cd examples/postgres # a module of its own
 	plain "no race detector" ./...
 	wait $beside || status=1
 	wait $waiting || status=1
