@@ -92,6 +92,7 @@ func restOf(t testing.TB, kubeconfig string) *rest.Config {
 func empty(t testing.TB, cfg *rest.Config) {
 	t.Helper()
 	s := newStore(t, Config{REST: cfg})
+	testenv.Check(t, s.proxies.Delete().Namespace("crawl").Resource("proxies").Do(t.Context()).Error()) // one request for most
 	all, _, err := s.list(t.Context())
 	if err != nil {
 		t.Fatal(err)
