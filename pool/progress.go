@@ -20,7 +20,7 @@ func (p *plan) showProgress() {
 
 // progress returns the condition that holds, or "". Replacements for age or bans are routine, and count only if they fail.
 func (p *plan) progress() (proxy.ConditionType, note) {
-	failed := slices.IndexFunc(p.kept, func(m *member) bool { return m.failed(p.now) })
+	failed := slices.IndexFunc(p.kept, p.stalls)
 	outdated := count(p.active(), func(m *member) bool { return !m.current() || !m.applied() })
 	ready, why := p.readiness()
 	switch {
@@ -38,6 +38,17 @@ func (p *plan) progress() (proxy.ConditionType, note) {
 		return conditionReconciling, cmp.Or(p.limit, why)
 	}
 	return "", note{}
+}
+
+// stalls reports whether a member has failed with the present template. An edit in place may correct a member that never
+// became Ready, so the member gets bootTime again from the start of that rollout.
+func (p *plan) stalls(m *member) bool {
+	if !m.failed(p.now) || slices.Contains(p.update, m) || m.Status.ObservedGeneration < m.Generation {
+		return false
+	}
+	rollout, _ := (&proxy.Status{Conditions: p.status.Conditions}).Condition(conditionReconciling)
+	edited := m.Generation > 1 && rollout.Status == proxy.True && p.now.Sub(rollout.LastTransitionTime.Std()) < bootTime
+	return m.Status.Phase == proxy.Failed || !edited
 }
 
 // awaitsResumption reports whether a paused pool has another size than it should, or a member with an earlier template.

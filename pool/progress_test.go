@@ -1,6 +1,7 @@
 package pool_test
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -52,5 +53,20 @@ func TestConditionsFollowARollout(t *testing.T) {
 				w.equal("after the edit is undone", w.holds(), done)
 			})
 		})
+	}
+}
+
+// Helm and Flux fail at the first sight of Stalled, so the rollout that corrects a mistake must not begin with it.
+func TestCorrectionIsNotStalled(t *testing.T) {
+	for url, later := range map[string]string{"": "Ready ", badURL + "again": "Stalled "} {
+		run(t, fixed(2, 2), func(w *world) {
+			w.wait(16 * time.Minute)
+			w.equal("before the edit", w.holds(), "Stalled ")
+			w.check(url)
+			w.wait(2 * time.Second)
+			w.equal("right after the edit", strings.Contains(w.holds(), "Stalled"), false)
+			w.wait(16 * time.Minute)
+			w.equal("later", w.holds(), later)
+		}, func(w *world) { w.check(badURL) })
 	}
 }

@@ -163,7 +163,7 @@ func (w *world) idle() {
 }
 
 func (w *world) probe(_ context.Context, t health.Target) health.Result {
-	if t.Key == key(w.trouble().dead).String() || t.URL == badURL {
+	if t.Key == key(w.trouble().dead).String() || strings.HasPrefix(t.URL, badURL) {
 		return health.Result{Party: health.PartyDial}
 	}
 	return health.Result{OK: true}
