@@ -20,6 +20,7 @@ import (
 
 	"github.com/proxyfleet/fleet/internal/testbed/kubeclient"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
 func TestElectorConfig(t *testing.T) {
@@ -341,6 +342,28 @@ func TestLastLeaderOutlastsOutage(t *testing.T) {
 	claim(errHeld)
 	pass(cfg.RetryPeriod + time.Minute)
 	claim(nil)
+}
+
+// After an outage the leader renews its Lease before a follower reads it again.
+func TestCredentialOutlastsOutage(t *testing.T) {
+	cfg := short(restOf(t, sharedCluster(t).Kubeconfig()), newLease(t), "a:1")
+	leader, leaderErr := NewElector(cfg)
+	other, err := NewElector(cfg)
+	renewAfter := func(d time.Duration) error {
+		return leader.lock.update(t.Context(), func(l *coordinationv1.Lease) { l.Spec.RenewTime.Time = l.Spec.RenewTime.Add(d) })
+	}
+	testenv.Check(t, errors.Join(leaderErr, err, leader.lock.claim(t.Context()), other.lock.read(t.Context())))
+	other.publishKey(t.Context())
+	testenv.Check(t, errors.Join(leader.lock.read(t.Context()), renewAfter(time.Hour)))
+	if !leader.Verify(other.Credential()) {
+		t.Error("the first renewal after the outage ends the credential")
+	}
+	for range 3 {
+		testenv.Check(t, renewAfter(cfg.LeaseDuration*2/5))
+	}
+	if leader.Verify(other.Credential()) {
+		t.Error("the credential does not expire after the outage")
+	}
 }
 
 // A term comes after an earlier one also where no other replica led in between.

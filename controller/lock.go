@@ -44,6 +44,16 @@ type observation struct {
 	*coordinationv1.Lease
 	renewed time.Time // when this replica first saw the renewal, by its own clock
 	read    time.Time
+	gap     struct{ from, to time.Time } // the last two renewals with an outage between them
+}
+
+// renewingSince returns for how long the holder has been renewing the Lease since one of its renewals.
+func (o observation) renewingSince(renewal time.Time) time.Duration {
+	elapsed := o.Spec.RenewTime.Sub(renewal).Abs()
+	if !renewal.After(o.gap.from) {
+		elapsed -= o.gap.to.Sub(o.gap.from)
+	}
+	return elapsed
 }
 
 func (o observation) holder() string { return ptr.Deref(o.Spec.HolderIdentity, "") }
@@ -197,7 +207,10 @@ func (l *lock) send(ctx context.Context, r *rest.Request) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	now.read, now.renewed = time.Now(), l.seen.renewed
+	now.read, now.renewed, now.gap = time.Now(), l.seen.renewed, l.seen.gap
+	if from, to := l.seen.Spec.RenewTime, now.Spec.RenewTime; from != nil && to != nil && to.Sub(from.Time) > l.outage {
+		now.gap.from, now.gap.to = from.Time, to.Time
+	}
 	switch graced := now.read.Add(l.grace - now.duration()); {
 	case now.holder() != l.seen.holder() || !now.Spec.RenewTime.Equal(l.seen.Spec.RenewTime):
 		now.renewed = now.read

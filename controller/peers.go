@@ -42,7 +42,7 @@ func (e *Elector) publishKey(ctx context.Context) {
 }
 
 // Credential returns a value that identifies this replica to the last leader, or "" if none is known. It expires when
-// that has renewed its Lease for LeaseDuration, and so outlasts an outage of the API server. With Verify it implements discovery.Peers.
+// the leader has been renewing its Lease for LeaseDuration, not counting an outage of the API server. With Verify it implements discovery.Peers.
 func (e *Elector) Credential() string {
 	seen := e.lock.last()
 	if seen.holder() == "" || seen.Spec.RenewTime == nil {
@@ -66,5 +66,5 @@ func (e *Elector) Verify(credential string) bool {
 	if keyErr != nil || timeErr != nil || signatureErr != nil || len(key) != ed25519.PublicKeySize {
 		return false
 	}
-	return seen.Spec.RenewTime.Sub(renewal).Abs() <= e.cfg.LeaseDuration && ed25519.Verify(key, []byte(e.lock.identity+" "+parts[1]), signature)
+	return seen.renewingSince(renewal) <= e.cfg.LeaseDuration && ed25519.Verify(key, []byte(e.lock.identity+" "+parts[1]), signature)
 }
