@@ -51,6 +51,8 @@ overlay() {
 		overlay[${file/#internal/internal/released}]=$work/$1/$file
 	done
 	(cd "$work/$1" && sed -i.orig "s,\"$module/internal/,&released/," $programs $helpers)
+	# Like an unkeyed literal, a conversion between two struct types breaks on any added field. One internal package of 0.6.0 and 0.7.0 has one.
+	(cd "$work/$1" && sed -i.orig 's/lease.Report(\*n.Report)/lease.Report{}/' $helpers)
 	echo '{"Replace": {'
 	for file in "${!overlay[@]}"; do
 		printf '"%s": "%s"\n' "$PWD/$file" "${overlay[$file]}"
