@@ -57,7 +57,7 @@ func (t *tenure) canPause() bool {
 	return offers || t.replica.engine == nil
 }
 
-// pause stops all changes, and leaves the lease log to whichever replica is elected.
+// pause stops all changes of proxies, and leaves the lease log to whichever replica is elected.
 func (t *tenure) pause(context.Context) error {
 	withdraw := func() {}
 	if log, ok := t.log.(offerer); ok {

@@ -72,7 +72,7 @@ func (ts *terms) beginGap(term context.Context) error {
 		t.cancel()
 		return err
 	}
-	ts.replica.log.Warn("the Lease could not be renewed: probes and leases go on until a successor is known, and nothing is changed")
+	ts.replica.log.Warn("the Lease could not be renewed: probes and leases go on until a successor is known, and no proxy is changed")
 	ts.endGap = inBackground(context.WithoutCancel(term), ts.awaitSuccessor)
 	return nil
 }
