@@ -335,7 +335,8 @@ func (m *clusterWorld) disturb() {
 // watch receives each change of a proxy until the end of the test.
 func (m *clusterWorld) watch() {
 	m.t.Helper()
-	changes, err := m.at("proxies").Watch(m.t.Context(), metav1.ListOptions{})
+	// Without a version the API server waits for its cache to reach that of etcd, and may end the watch with a timeout instead.
+	changes, err := m.at("proxies").Watch(m.t.Context(), metav1.ListOptions{ResourceVersion: "0"})
 	if err != nil {
 		m.t.Fatal(err)
 	}
