@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/health"
-	"github.com/proxyfleet/fleet/internal/stuck"
+	"github.com/proxyfleet/fleet/internal/custom/stuck"
 	"github.com/proxyfleet/fleet/internal/text/message"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/provider"

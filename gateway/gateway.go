@@ -12,12 +12,12 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/gateway/internal/socks5"
+	"github.com/proxyfleet/fleet/internal/concurrent/workers"
 	"github.com/proxyfleet/fleet/internal/network/destination"
 	"github.com/proxyfleet/fleet/internal/network/forward"
 	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/internal/request/route"
 	"github.com/proxyfleet/fleet/internal/request/spans"
-	"github.com/proxyfleet/fleet/internal/workers"
 )
 
 // A request takes this way through the package:

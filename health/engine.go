@@ -11,7 +11,7 @@ import (
 
 	"go.opentelemetry.io/otel/trace"
 
-	"github.com/proxyfleet/fleet/internal/panics"
+	"github.com/proxyfleet/fleet/internal/custom/panics"
 )
 
 // Engine probes the targets that it is given and keeps a verdict on each. All methods may be called at any time from any

@@ -3,7 +3,7 @@ package lease
 import (
 	"math"
 
-	"github.com/proxyfleet/fleet/internal/panics"
+	"github.com/proxyfleet/fleet/internal/custom/panics"
 )
 
 // guardedPolicy is a policy whose panic ranks a proxy last. The store asks for ranks in the middle of its updates, which it could not undo.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/decorator"
+	"github.com/proxyfleet/fleet/internal/custom/decorator"
 )
 
 // Store grants leases. To wrap one, see [As].

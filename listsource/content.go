@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/batch"
+	"github.com/proxyfleet/fleet/internal/concurrent/batch"
 	"github.com/proxyfleet/fleet/internal/list/listformat"
 	"github.com/proxyfleet/fleet/proxy"
 )

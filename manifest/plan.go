@@ -9,7 +9,7 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/proxyfleet/fleet/internal/batch"
+	"github.com/proxyfleet/fleet/internal/concurrent/batch"
 	"github.com/proxyfleet/fleet/internal/invalid"
 	"github.com/proxyfleet/fleet/proxy"
 )

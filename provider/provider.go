@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/decorator"
+	"github.com/proxyfleet/fleet/internal/custom/decorator"
 	"github.com/proxyfleet/fleet/secret"
 )
 

@@ -7,7 +7,7 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/decorator"
+	"github.com/proxyfleet/fleet/internal/custom/decorator"
 	"github.com/proxyfleet/fleet/internal/text/message"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"

@@ -9,7 +9,7 @@ import (
 
 	"github.com/proxyfleet/fleet/discovery"
 	"github.com/proxyfleet/fleet/gc"
-	"github.com/proxyfleet/fleet/internal/decorator"
+	"github.com/proxyfleet/fleet/internal/custom/decorator"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
 )

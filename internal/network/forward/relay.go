@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/concurrent/workers"
 	"github.com/proxyfleet/fleet/internal/network/sockerr"
-	"github.com/proxyfleet/fleet/internal/workers"
 )
 
 // IdleTimeout ends a tunnel or a body in which no byte has moved.

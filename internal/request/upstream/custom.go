@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/custom/panics"
 	"github.com/proxyfleet/fleet/internal/network/dial"
-	"github.com/proxyfleet/fleet/internal/panics"
 	"github.com/proxyfleet/fleet/lease"
 )
 

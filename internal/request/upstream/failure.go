@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/proxyfleet/fleet/internal/panics"
+	"github.com/proxyfleet/fleet/internal/custom/panics"
 )
 
 // Stage is how far an exchange has come. It returns to Connecting if a reused connection turns out to be closed.

@@ -8,11 +8,11 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/concurrent/workers"
+	"github.com/proxyfleet/fleet/internal/custom/panics"
 	"github.com/proxyfleet/fleet/internal/network/dial"
-	"github.com/proxyfleet/fleet/internal/panics"
 	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/internal/resources"
-	"github.com/proxyfleet/fleet/internal/workers"
 	"github.com/proxyfleet/fleet/lease"
 )
 

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/custom/panics"
 	"github.com/proxyfleet/fleet/internal/network/dial"
-	"github.com/proxyfleet/fleet/internal/panics"
 	"github.com/proxyfleet/fleet/internal/recent"
 	"github.com/proxyfleet/fleet/lease"
 )

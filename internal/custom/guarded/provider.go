@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/proxyfleet/fleet/internal/panics"
-	"github.com/proxyfleet/fleet/internal/stuck"
+	"github.com/proxyfleet/fleet/internal/custom/panics"
+	"github.com/proxyfleet/fleet/internal/custom/stuck"
 	"github.com/proxyfleet/fleet/provider"
 )
 

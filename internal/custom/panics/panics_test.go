@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/proxyfleet/fleet/internal/panics"
+	"github.com/proxyfleet/fleet/internal/custom/panics"
 )
 
 type counts map[string]int

@@ -2,8 +2,8 @@ package guarded
 
 import (
 	"github.com/proxyfleet/fleet/health"
-	"github.com/proxyfleet/fleet/internal/panics"
-	"github.com/proxyfleet/fleet/internal/stuck"
+	"github.com/proxyfleet/fleet/internal/custom/panics"
+	"github.com/proxyfleet/fleet/internal/custom/stuck"
 )
 
 // HealthRecorder returns a recorder that cannot block for long. The health engine calls it with its lock held, so no dead proxy

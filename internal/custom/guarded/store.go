@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/proxyfleet/fleet/internal/decorator"
-	"github.com/proxyfleet/fleet/internal/panics"
-	"github.com/proxyfleet/fleet/internal/stuck"
+	"github.com/proxyfleet/fleet/internal/custom/decorator"
+	"github.com/proxyfleet/fleet/internal/custom/panics"
+	"github.com/proxyfleet/fleet/internal/custom/stuck"
 	"github.com/proxyfleet/fleet/proxy"
 )
 

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/proxyfleet/fleet/internal/decorator"
-	"github.com/proxyfleet/fleet/internal/guarded"
-	"github.com/proxyfleet/fleet/internal/panics"
+	"github.com/proxyfleet/fleet/internal/custom/decorator"
+	"github.com/proxyfleet/fleet/internal/custom/guarded"
+	"github.com/proxyfleet/fleet/internal/custom/panics"
 	"github.com/proxyfleet/fleet/pool"
 	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/reconcile"
