@@ -2077,6 +2077,9 @@ components:
       type: object
       required: [result]
       properties:
+        cause:
+          description: how the target has refused. With unreachable it is "overloaded" if the site has answered, as with 503, or "silent". "untested_wait" means that `retryAfterSeconds` may hold only for one URL, so that the server tests it. Other values are ignored. Since 0.8.0.
+          type: string
         confirmed:
           description: marks a detected refusal that the client has shown to be neither chance nor due to its URL. Such a client holds back its own requests during an outage. The server weighs other detected refusals itself. Since 0.5.0.
           type: boolean
@@ -2098,7 +2101,7 @@ components:
           description: defaults to the lease's target. If neither has one, a cooldown applies to all targets.
           type: string
         tookMillis:
-          description: the time to the response headers, up to a day. With ok, it puts much slower proxies last for leases with `spread`, and spares probes. With unreachable and `detected`, it says that the site has answered, as with 503, so that no fallback proxy takes over. Since 0.4.0.
+          description: the time to the response headers, up to a day. With ok, it puts much slower proxies last for leases with `spread`, and spares probes. With unreachable and `detected`, it stands for the Cause overloaded, so that no fallback proxy takes over. Since 0.4.0.
           type: integer
           format: int64
     Request:
