@@ -44,13 +44,17 @@ func (s *Store) UpdateStatus(ctx context.Context, p *proxy.Proxy) (*proxy.Proxy,
 // update patches the object that p was read from, and returns it before and after. Even an empty patch is sent, so that the API
 // server compares the version. After a conflict it reads the object, so that a stalled cache does not cause endless retries.
 func (s *Store) update(ctx context.Context, p *proxy.Proxy, subresource string, change func(*object, *proxy.Proxy) (patch, error)) (was, now *object, err error) {
-	if was, err = s.base(ctx, p); err == nil {
-		var body patch
-		if body, err = change(was, p); err == nil {
-			if now, err = s.patch(ctx, p.Key, subresource, body); errors.Is(err, proxy.ErrConflict) {
-				s.refresh(ctx, p.Key)
-			}
-		}
+	was, err = s.base(ctx, p)
+	if err != nil {
+		return nil, nil, fmt.Errorf("%v: %w", p.Key, err)
+	}
+	body, err := change(was, p)
+	if err != nil {
+		return nil, nil, fmt.Errorf("%v: %w", p.Key, err)
+	}
+	now, err = s.patch(ctx, p.Key, subresource, body)
+	if errors.Is(err, proxy.ErrConflict) {
+		s.refresh(ctx, p.Key)
 	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("%v: %w", p.Key, err)

@@ -20,6 +20,7 @@ import (
 
 	"github.com/proxyfleet/fleet/gateway"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
+	"github.com/proxyfleet/fleet/internal/testbed/recording"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/secret"
@@ -42,7 +43,7 @@ func serveSubject(kind string, l net.Listener, origin string) error {
 	if kind == "relay" {
 		return http.Serve(l, http.HandlerFunc(bareRelay))
 	}
-	f := &fixture{store: &recordingStore{Memory: must(lease.NewMemory(lease.Config{}))}}
+	f := &fixture{store: &recording.Store{Memory: must(lease.NewMemory(lease.Config{}))}}
 	for name := range strings.FieldsSeq("a b c d") {
 		f.declare(name, origin, func(c *lease.Candidate) { c.MaxLeases = 10_000 })
 	}

@@ -37,7 +37,7 @@ func TestForbiddenPagesBanNoProxy(t *testing.T) {
 			f.equal("private page", f.ask("", fmt.Sprint(get, "private/", i%20)).resp.StatusCode, 403)
 			f.equal("open page", f.ask("", get).resp.StatusCode, 200)
 		}
-		f.equal("reports", &f.store.reports, "")
+		f.equal("reports", &f.store.Faults, "")
 		// Three URLs use up the budget for retries. Each further one gets two attempts, and one when it comes again.
 		f.equal("requests to the site", strings.Count(f.seen.String(), "GET"), 3*4+17*2+20+40)
 	})
@@ -49,7 +49,7 @@ func TestBanInAFleetOfOne(t *testing.T) {
 		for i := range 5 {
 			f.equal("answer", f.ask("", fmt.Sprint(get, i)), "403 a")
 		}
-		f.equal("reports", &f.store.reports, "a banned shop.test")
+		f.equal("reports", &f.store.Faults, "a banned shop.test")
 	})
 }
 
@@ -62,7 +62,7 @@ func TestHalfOfTheFleetIsBanned(t *testing.T) {
 		for i := range 20 {
 			f.equal("status", f.ask("", fmt.Sprint(get, i)).resp.StatusCode, 200)
 		}
-		f.equal("bans", strings.Count(f.store.reports.String(), "banned"), 4)
+		f.equal("bans", strings.Count(f.store.Faults.String(), "banned"), 4)
 	})
 }
 
@@ -90,7 +90,7 @@ func TestProxyThatRefusesSeveralTargetsHasFailed(t *testing.T) {
 		for _, target := range []string{"x", "y", "z"} {
 			f.fetch("target="+target, request)
 		}
-		f.equal("reports", &f.store.reports, "a unreachable x, a unreachable y, a failed z")
+		f.equal("reports", &f.store.Faults, "a unreachable x, a unreachable y, a failed z")
 	})
 }
 
@@ -113,11 +113,11 @@ func TestOneTargetTakesNoCapacityFromAnother(t *testing.T) {
 					requests := []string{fmt.Sprintf("CONNECT w%d.shop.test:80", random.IntN(4)), fmt.Sprint(get, random.IntN(8)), "POST http://shop.test/"}
 					f.fetch([]string{"wait=0s", "wait=0s,session=s"}[random.IntN(2)], requests[random.IntN(3)])
 					if _, err := f.store.Acquire(t.Context(), lease.Request{Target: "other.test", Count: len(choices), TTL: time.Second}); err != nil {
-						f.Fatalf("after the reports %v: %v", &f.store.reports, err)
+						f.Fatalf("after the reports %v: %v", &f.store.Faults, err)
 					}
 					advance(time.Duration(1+random.IntN(20)) * time.Second)
 				}
-				f.equal("a proxy was reported as failed", strings.Contains(f.store.reports.String(), "failed"), false)
+				f.equal("a proxy was reported as failed", strings.Contains(f.store.Faults.String(), "failed"), false)
 			})
 		})
 	}

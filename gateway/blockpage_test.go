@@ -33,7 +33,7 @@ func TestBlockPageIsRetried(t *testing.T) {
 			f.equal("page", c.body, "b")
 			f.equal("Proxy-Status", c.resp.Header.Get("Proxy-Status"), `proxyfleet; next-hop="default/b"`)
 		}
-		f.equal("reports", &f.store.reports, "a banned shop.test")
+		f.equal("reports", &f.store.Faults, "a banned shop.test")
 	})
 }
 
@@ -48,7 +48,7 @@ func TestLastBlockPageIsMarked(t *testing.T) {
 			c := f.ask("", get)
 			f.equal("answer", c, "200 b")
 			f.contains(c.resp.Header.Get("Proxy-Status"), "; blocked="+mark)
-			f.equal("reports", &f.store.reports, "")
+			f.equal("reports", &f.store.Faults, "")
 		})
 	}
 }

@@ -27,7 +27,7 @@ func TestChromium(t *testing.T) {
 
 	f.equal("bob without TLS", b.visit(bob, "http://shop.test/2"), "welcome")
 	f.equal("a page's report", b.evaluate(bob, `fetch("http://proxyfleet.invalid/banned", {method: "POST", mode: "no-cors"}).then(r => r.type)`), "opaque")
-	f.equal("reports", &f.store.reports, "a banned shop.test")
+	f.equal("reports", &f.store.Faults, "a banned shop.test")
 }
 
 // browser drives Chromium by the DevTools protocol, as Playwright and Puppeteer do.

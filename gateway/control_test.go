@@ -25,7 +25,7 @@ func TestBanMovesSession(t *testing.T) {
 			f.working("b")
 			f.equal("report of ok", f.ask("session=s", report+"ok"), 200)
 			f.equal(request, f.ask("session=s", request).resp.StatusCode, 200)
-			f.equal("reports", &f.store.reports, want)
+			f.equal("reports", &f.store.Faults, want)
 			f.equal("time until the tunnel closes", took(func() { tunnel.rest() }), "0s")
 			f.equal("tunnel of another session", other.send(head("", "GET /")), 403)
 			f.equal("next tunnel", f.ask("session=s", "CONNECT images.test:80"), "200 b")
@@ -92,7 +92,7 @@ func TestControlHost(t *testing.T) {
 		f.equal("unknown session", f.ask("session=t", report+"banned"), 409)
 		f.equal("no session", f.ask("", describe), 400)
 		f.equal("TLS", f.ask("session=s", "CONNECT proxyfleet.invalid:443"), 400)
-		f.equal("reports", &f.store.reports, "")
+		f.equal("reports", &f.store.Faults, "")
 		f.equal("requests to proxies", &f.seen, "a CONNECT dead.test:80")
 	})
 }

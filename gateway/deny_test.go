@@ -16,7 +16,7 @@ func TestDeniedHostTakesNoLeaseAndIsNoFailure(t *testing.T) {
 	eachKind(t, func(f *fixture, request string) {
 		f.working("a")
 		f.equal("denied", f.ask("", strings.Replace(request, "shop.test", "WWW.Ads.test", 1)), 403)
-		f.equal("grants", &f.store.grants, "")
+		f.equal("grants", &f.store.Grants, "")
 		f.stop()
 		f.equal("counts", o.ledger.Summary().Total, traffic.Counts{})
 	}, o.observe, func(c *gateway.Config) { c.Deny = []string{"*.ads.test"} })

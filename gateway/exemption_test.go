@@ -18,6 +18,7 @@ import (
 
 	"github.com/proxyfleet/fleet/gateway"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
+	"github.com/proxyfleet/fleet/internal/testbed/recording"
 )
 
 // rawSite adds two proxies behind which serve gets the connections of the site, after the handshake.
@@ -93,7 +94,7 @@ func TestSitesThatNeedATunnel(t *testing.T) {
 				v.rawSite(answering(c.response))
 				v.equal("status", v.read(v.Get(shop)).resp.StatusCode, c.status)
 				v.equal("attempts", &v.seen, "a CONNECT shop.test:443")
-				v.equal("reports", &v.store.reports, "")
+				v.equal("reports", &v.store.Faults, "")
 				v.contains(v.log.String(), c.reason)
 				v.equal("the log quotes the site", strings.Contains(v.log.String(), "hidden"), false)
 				if _, err := v.Get(shop); err == nil { // the client trusts only the CA
@@ -146,7 +147,7 @@ func TestClientsThatNeedATunnel(t *testing.T) {
 			c.visit(f)
 			f.awaitLog(c.reason)
 			f.equal("relayed", f.relays("shop.test:443"), true)
-			f.equal("reports", &f.store.reports, "")
+			f.equal("reports", &f.store.Faults, "")
 		})
 	}
 	t.Run("a spare connection", func(t *testing.T) {
@@ -169,7 +170,7 @@ func TestClientsThatAskForTheProtocol(t *testing.T) {
 		"nothing was asked":  {[]string{"http/1.1"}, true, true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var log events
+			var log recording.Events
 			virtual(t, func(f *fixture) {
 				isRelayed := func(tunnel net.Conn) bool {
 					secured := tls.Client(tunnel, &tls.Config{ServerName: "shop.test", InsecureSkipVerify: true, NextProtos: c.protocols})
@@ -221,7 +222,7 @@ func TestHangUpsOfHealthyClients(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var log events
+			var log recording.Events
 			virtual(t, func(f *fixture) {
 				c.visit(f, func() *tls.Conn {
 					c := tls.Client(f.ask("", "CONNECT shop.test:443"), &tls.Config{ServerName: "shop.test", InsecureSkipVerify: true})
@@ -342,7 +343,7 @@ func TestSiteThatWantsHTTP2(t *testing.T) {
 				f.equal("status", resp.StatusCode, http.StatusOK)
 				f.equal("connections", strings.Count(f.seen.String(), "CONNECT"), 2+further)
 			}
-			f.equal("reports", &f.store.reports, "")
+			f.equal("reports", &f.store.Faults, "")
 		})
 	}
 }
@@ -372,9 +373,9 @@ func TestSiteThatWantsHTTP1(t *testing.T) {
 				for further := range 2 {
 					v.equal("page", v.read(v.Do(must(http.NewRequest(c.method, shop, strings.NewReader(c.body))))).body, "HTTP/1.1 "+c.body)
 					v.equal("connections", strings.Count(v.seen.String(), "CONNECT"), connections+further)
-					v.equal("leases", strings.Count(v.store.grants.String(), "shop.test"), 1+further)
+					v.equal("leases", strings.Count(v.store.Grants.String(), "shop.test"), 1+further)
 				}
-				v.equal("reports", &v.store.reports, "")
+				v.equal("reports", &v.store.Faults, "")
 			})
 		})
 	}
@@ -401,7 +402,7 @@ func TestTunnelToAddressWithNameInTLS(t *testing.T) {
 	}
 	f.equal("names at the site", visit("shop.test").body, "shop.test shop.test")
 	f.equal("destination", &f.seen, "a CONNECT 127.0.0.1:443")
-	f.equal("target", &f.store.grants, "a shop.test")
+	f.equal("target", &f.store.Grants, "a shop.test")
 	f.equal("a name that the site's certificate lacks", visit("other.test"), "502 a")
 }
 
@@ -424,7 +425,7 @@ func TestSiteThatClosesIdleConnections(t *testing.T) {
 		for range 6 {
 			v.equal("page", v.read(v.Get(shop)).body, "ok")
 		}
-		v.equal("leases", strings.Count(v.store.grants.String(), "shop.test"), 6)
-		v.equal("reports", &v.store.reports, "")
+		v.equal("leases", strings.Count(v.store.Grants.String(), "shop.test"), 6)
+		v.equal("reports", &v.store.Faults, "")
 	})
 }

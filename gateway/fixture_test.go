@@ -12,13 +12,13 @@ import (
 	"net/netip"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/proxyfleet/fleet/gateway"
 	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
+	"github.com/proxyfleet/fleet/internal/testbed/recording"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/secret"
 )
@@ -28,59 +28,14 @@ const token = "s3cret"
 // fixture is a gateway over a real lease store and mock proxies. These answer for every site themselves and dial nothing.
 type fixture struct {
 	*testing.T
-	store   *recordingStore
+	store   *recording.Store
 	address string
 	stop    func() // returns when the gateway has
 	siteTLS *tls.Config
 
 	pipes   bool // instead of TCP, for virtual time
 	network *mocknet.Network
-	seen    events // "proxy METHOD host" for each request to a proxy
-}
-
-type events struct {
-	mu   sync.Mutex
-	list []string
-}
-
-func (e *events) add(words ...string) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.list = append(e.list, strings.Join(words, " "))
-}
-
-func (e *events) String() string {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return strings.Join(e.list, ", ")
-}
-
-// recordingStore records grants and bad outcomes, and can be unavailable.
-type recordingStore struct {
-	*lease.Memory
-	down            atomic.Bool
-	proxies         sync.Map // by lease
-	grants, reports events
-	admits          events
-}
-
-func (s *recordingStore) Acquire(ctx context.Context, r lease.Request) (lease.Grant, error) {
-	if s.down.Load() {
-		return lease.Grant{}, lease.ErrNotReady
-	}
-	g, err := s.Memory.Acquire(ctx, r)
-	for _, l := range g.Leases {
-		s.proxies.Store(l.ID, l.Proxy.Name)
-		s.grants.add(l.Proxy.Name, l.Target)
-	}
-	return g, err
-}
-
-func (s *recordingStore) Report(ctx context.Context, id string, r lease.Report) error {
-	if name, _ := s.proxies.Load(id); r.Outcome != lease.OK {
-		s.reports.add(name.(string), string(r.Outcome), r.Target)
-	}
-	return s.Memory.Report(ctx, id, r)
+	seen    recording.Events // "proxy METHOD host" for each request to a proxy
 }
 
 // virtual runs a test in virtual time.
@@ -94,7 +49,7 @@ func overTCP(t *testing.T, options ...func(*gateway.Config)) *fixture {
 }
 
 func start(f *fixture, options []func(*gateway.Config)) *fixture {
-	f.store = &recordingStore{Memory: must(lease.NewMemory(lease.Config{}))}
+	f.store = &recording.Store{Memory: must(lease.NewMemory(lease.Config{}))}
 	l := f.listen()
 	f.address = l.Addr().String()
 	c := gateway.Config{Store: f.store, Ports: []gateway.Port{{Listener: l}}, DialContext: f.dial,
@@ -172,7 +127,7 @@ func oneLease(c *lease.Candidate) { c.MaxLeases = 1 }
 func (f *fixture) proxy(name string, h http.HandlerFunc, options ...func(*lease.Candidate)) io.Closer {
 	l := f.listen()
 	f.network.Serve(l, func(w http.ResponseWriter, r *http.Request) {
-		f.seen.add(name, r.Method, r.Host)
+		f.seen.Add(name, r.Method, r.Host)
 		h(w, r)
 	})
 	f.declare(name, l.Addr().String(), options...)

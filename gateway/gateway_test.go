@@ -11,6 +11,7 @@ import (
 
 	"github.com/proxyfleet/fleet/gateway"
 	"github.com/proxyfleet/fleet/internal/testbed/double"
+	"github.com/proxyfleet/fleet/internal/testbed/recording"
 	"github.com/proxyfleet/fleet/secret"
 )
 
@@ -118,7 +119,7 @@ func TestConfig(t *testing.T) {
 		{gateway.Port{Listener: everywhere{}, User: "x"}, tokens, false},
 		{gateway.Port{Listener: everywhere{}, User: "x", AnyHost: true}, tokens, true},
 	} {
-		_, err := gateway.New(gateway.Config{Store: new(recordingStore), Ports: []gateway.Port{c.port}, Tokens: c.tokens})
+		_, err := gateway.New(gateway.Config{Store: new(recording.Store), Ports: []gateway.Port{c.port}, Tokens: c.tokens})
 		f.equal(fmt.Sprint("validity of case ", i), err == nil, c.valid)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/proxyfleet/fleet/gateway"
+	"github.com/proxyfleet/fleet/internal/testbed/recording"
 )
 
 // clientHello returns the first record of a client of package tls.
@@ -65,7 +66,7 @@ func TestHellosThatAreRelayed(t *testing.T) {
 func TestBrowserIsInspectedAtHostThatIsNamedBesideAll(t *testing.T) {
 	for named, want := range map[string]string{"shop.test": "", "*.shop.test": "", "other.test": "browser shop.test:7 shop.test"} {
 		t.Run(named, func(t *testing.T) {
-			var told events
+			var told recording.Events
 			f := inspect(t, tellObstacles(&told), func(c *gateway.Config) { c.RelayBrowsers, c.Inspect = true, []string{"*", named} })
 			f.proxy("a", f.relayTo(status(http.StatusOK)))
 			tunnel := f.ask("", "CONNECT shop.test:7")

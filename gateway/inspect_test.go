@@ -22,6 +22,7 @@ import (
 	"github.com/proxyfleet/fleet/internal/network/authority"
 	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
+	"github.com/proxyfleet/fleet/internal/testbed/recording"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
@@ -31,12 +32,7 @@ type inspecting struct {
 	ca        tls.Certificate
 	trust     *x509.CertPool
 	siteRoots *x509.CertPool
-	log       events
-}
-
-func (e *events) Write(line []byte) (int, error) {
-	e.add(string(line))
-	return len(line), nil
+	log       recording.Events
 }
 
 func inspect(t *testing.T, options ...func(*gateway.Config)) *inspecting {
@@ -129,7 +125,7 @@ func TestInspectionSeesRefusals(t *testing.T) {
 		v.proxy("b", v.relayTo(status(http.StatusTooManyRequests)))
 		v.working("c")
 		v.equal("answer", v.read(v.Get(shop)), "200 c")
-		v.equal("reports", &v.store.reports, "b rate_limited shop.test, a banned shop.test")
+		v.equal("reports", &v.store.Faults, "b rate_limited shop.test, a banned shop.test")
 	})
 }
 
@@ -143,7 +139,7 @@ func TestRefusalsInsideInspectedTunnel(t *testing.T) {
 		v.equal("requests to proxies", &v.seen, "")
 		v.contains(v.read(v.Get("https://www.shop.test/")).resp.Header.Get("Proxy-Status"), "error=tls_certificate_error")
 		v.equal("afterwards", v.read(v.Get(shop)), "200 a")
-		v.equal("reports", &v.store.reports, "")
+		v.equal("reports", &v.store.Faults, "")
 	})
 }
 
@@ -212,7 +208,7 @@ func TestRejectedCA(t *testing.T) {
 		t.Fatal("the handshake succeeded")
 	}
 	poll.Until(t, "the log has the remedy", func() bool { return strings.Contains(f.log.String(), "proxyfleet ca") })
-	f.equal("grants", &f.store.grants, "")
+	f.equal("grants", &f.store.Grants, "")
 }
 
 func TestHTTPSWithoutConnect(t *testing.T) {

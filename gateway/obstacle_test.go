@@ -9,9 +9,10 @@ import (
 
 	"github.com/proxyfleet/fleet/gateway"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
+	"github.com/proxyfleet/fleet/internal/testbed/recording"
 )
 
-func tellObstacles(to *events) func(*gateway.Config) {
+func tellObstacles(to *recording.Events) func(*gateway.Config) {
 	return func(c *gateway.Config) {
 		c.OnObstacle = func(o gateway.Obstacle) { fmt.Fprint(to, o.Kind, " ", o.Host, " ", o.Target) }
 	}
@@ -30,7 +31,7 @@ func TestObstaclesReplaceWarnings(t *testing.T) {
 		"protocol" + site:                func(f *inspecting) { f.secure().send("PING\r\n\r\n") },
 	} {
 		t.Run(want, func(t *testing.T) {
-			var told events
+			var told recording.Events
 			f := inspect(t, tellObstacles(&told))
 			f.working("a")
 			visit(f)

@@ -2,7 +2,6 @@ package gateway_test
 
 import (
 	"bufio"
-	"context"
 	"crypto/tls"
 	"io"
 	"log/slog"
@@ -13,16 +12,10 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/gateway"
+	"github.com/proxyfleet/fleet/internal/testbed/recording"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 )
-
-func (s *recordingStore) Admit(ctx context.Context, id, target string, wait time.Duration) (bool, error) {
-	if s.admits.add(target); s.down.Load() {
-		return false, lease.ErrNotReady
-	}
-	return s.Memory.Admit(ctx, id, target, wait)
-}
 
 // limit allows shop.test one request a second.
 func (f *fixture) limit() {
@@ -92,12 +85,12 @@ func TestPacedTunnelFollowsTheStore(t *testing.T) {
 		c := f.ask("", connect)
 		id := c.leaseID()
 		f.equal("without a rule", c.pages(3), "0s")
-		f.equal("calls of the store", &f.store.admits, "")
+		f.equal("calls of the store", &f.store.Admits, "")
 		f.limit()
 		advance(10 * time.Second)
 		f.equal("with a new rule", c.pages(3), "2s")
-		f.store.down.Store(true)
-		time.AfterFunc(4500*time.Millisecond, func() { f.store.down.Store(false) })
+		f.store.Down.Store(true)
+		time.AfterFunc(4500*time.Millisecond, func() { f.store.Down.Store(false) })
 		f.equal("during a restart", c.pages(1), "5s")
 		f.store.Report(f.Context(), id, lease.Report{Outcome: lease.Banned})
 		io.WriteString(c, head("", "GET /"))
@@ -134,7 +127,7 @@ func TestHeldRequestEndsWithItsSite(t *testing.T) {
 }
 
 func TestHTTP2IsNotPaced(t *testing.T) {
-	var log events
+	var log recording.Events
 	virtual(t, func(f *fixture) {
 		f.siteTLS, _, _ = certificate(f.T)
 		f.working("a")
@@ -157,7 +150,7 @@ func TestSessionIsPacedForEachTarget(t *testing.T) {
 				f.ask("session=s", "GET http://cdn.test/")
 			}
 		}), "2s")
-		f.equal("calls for a target without a rule", strings.Count(f.store.admits.String(), "cdn.test"), 3) // each request asks whether the session has moved
+		f.equal("calls for a target without a rule", strings.Count(f.store.Admits.String(), "cdn.test"), 3) // each request asks whether the session has moved
 		f.equal("without a wait", f.ask("session=s,wait=0s", get), 503)
 		f.store.Report(f.Context(), id, lease.Report{Outcome: lease.Banned, Target: "shop.test"})
 		f.equal("after a ban that another client has reported", f.ask("session=s", get), "200 b")

@@ -40,7 +40,7 @@ func TestPlainBans(t *testing.T) {
 		f.proxy("a", raw("HTTP/1.1 429 Later\r\nRetry-After: 3600\r\nContent-Length: 0\r\n\r\n"))
 		f.proxy("b", status(403))
 		f.equal("time", took(func() { f.equal("the last response", f.ask("", get), "403 b") }), "0s")
-		f.equal("reports", &f.store.reports, "a rate_limited shop.test")
+		f.equal("reports", &f.store.Faults, "a rate_limited shop.test")
 	})
 }
 

@@ -16,6 +16,7 @@ import (
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
 
 	"github.com/proxyfleet/fleet/gateway"
+	"github.com/proxyfleet/fleet/internal/testbed/recording"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/traffic"
 )
@@ -23,29 +24,25 @@ import (
 // observer gets all that a gateway tells about its traffic.
 type observer struct {
 	connections, sessions, bytes, dropped atomic.Int64
-	ended, lines, log                     events
+	ended, lines, log                     recording.Events
 	ledger                                *traffic.Ledger
 }
-
-type eventWriter struct{ *events }
-
-func (w eventWriter) Write(p []byte) (int, error) { w.add(string(p)); return len(p), nil }
 
 func (o *observer) ConnectionsChanged(by int) { o.connections.Add(int64(by)) }
 func (o *observer) SessionsChanged(by int)    { o.sessions.Add(int64(by)) }
 func (o *observer) LinesDropped(n int)        { o.dropped.Add(int64(n)) }
 func (o *observer) Transferred(s, r int64)    { o.bytes.Add(s + r) }
 func (o *observer) Ended(r traffic.Request) {
-	o.ended.add(fmt.Sprint(r.Result, "/", r.Refusal, "/", r.Attempts))
+	o.ended.Add(fmt.Sprint(r.Result, "/", r.Refusal, "/", r.Attempts))
 }
 
 func (o *observer) observe(c *gateway.Config) {
 	*o = observer{ledger: traffic.NewLedger()}
-	c.Recorder, c.AccessLog, c.Logger = o, eventWriter{&o.lines}, slog.New(slog.NewTextHandler(eventWriter{&o.log}, nil))
+	c.Recorder, c.AccessLog, c.Logger = o, &o.lines, slog.New(slog.NewTextHandler(&o.log, nil))
 	c.Store = struct {
-		*recordingStore
+		*recording.Store
 		traffic.Sink
-	}{c.Store.(*recordingStore), o.ledger}
+	}{c.Store.(*recording.Store), o.ledger}
 }
 
 func TestEachRequestIsRecordedOnce(t *testing.T) {

@@ -38,7 +38,7 @@ func TestSiteThatRenegotiatesIsRelayed(t *testing.T) {
 	f.equal("answer", f.secure().send(head("", "GET "+shop+"reneg")), "502 a")
 	f.contains(f.log.String(), "after the handshake")
 	f.equal("relayed", f.relays("shop.test:443"), true)
-	f.equal("reports", &f.store.reports, "")
+	f.equal("reports", &f.store.Faults, "")
 }
 
 func TestOnlyRefusedRecordsAfterTheHandshakeLeadToATunnel(t *testing.T) {

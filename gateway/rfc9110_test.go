@@ -27,7 +27,7 @@ func TestRFC9110(t *testing.T) {
 			}()
 			f.declare("a", l.Addr().String(), func(c *lease.Candidate) { c.Endpoint.Scheme = scheme })
 			rfc9110.Test(t, f.address)
-			f.equal("reports", &f.store.reports, "")
+			f.equal("reports", &f.store.Faults, "")
 		})
 	}
 }

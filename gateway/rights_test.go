@@ -48,7 +48,7 @@ func TestSessionsBelongToTheirName(t *testing.T) {
 		f.equal("a report by another name", f.askAs("session=s:l", report+"banned"), 409)
 		f.equal("its session", f.askAs("session=s:l", get), "200 b")
 		f.equal("a report by another token of shop", f.askAs("session=s:g2", report+"banned"), 200)
-		f.equal("reports", &f.store.reports, "a banned shop.test")
+		f.equal("reports", &f.store.Faults, "a banned shop.test")
 	}, withClients)
 }
 
@@ -103,6 +103,6 @@ func TestRevokedTokenMakesNoReport(t *testing.T) {
 		control := f.ask("session=s", "CONNECT proxyfleet.invalid:80")
 		revoked.Store(true)
 		f.equal("the report", control.send("POST /banned HTTP/1.1\r\nHost: proxyfleet.invalid\r\n\r\n"), 403)
-		f.equal("reports", &f.store.reports, "")
+		f.equal("reports", &f.store.Faults, "")
 	}, revocable(true, &revoked))
 }

@@ -18,7 +18,7 @@ func TestLeasePerTunnel(t *testing.T) {
 	virtual(t, func(f *fixture) {
 		f.working("a", "b")
 		one, two := f.ask("", "CONNECT www.shop.test:80"), f.ask("label,target=Books", connect)
-		f.equal("grants", &f.store.grants, "a shop.test, b books")
+		f.equal("grants", &f.store.Grants, "a shop.test, b books")
 		f.equal("requests to proxies", &f.seen, "a CONNECT www.shop.test:80, b CONNECT shop.test:80")
 		f.equal("headers", one.resp.Header, http.Header{"Proxy-Status": {`proxyfleet; next-hop="default/a"`}, "Proxyfleet-Lease": {one.leaseID()}})
 		f.equal("transfer encoding", one.resp.TransferEncoding, "[]")
@@ -61,15 +61,15 @@ func TestClientLeavesWhileWaiting(t *testing.T) {
 		advance(2 * time.Second) // an earlier end is a half-close
 		c.Close()
 		advance(time.Minute)
-		f.equal("grants", &f.store.grants, "")
+		f.equal("grants", &f.store.Grants, "")
 	})
 }
 
 func TestUnavailableStore(t *testing.T) {
 	eachKind(t, func(f *fixture, request string) {
 		f.working("a")
-		f.store.down.Store(true)
-		time.AfterFunc(20*time.Second, func() { f.store.down.Store(false) })
+		f.store.Down.Store(true)
+		time.AfterFunc(20*time.Second, func() { f.store.Down.Store(false) })
 		f.equal("short wait", f.ask("wait=5s", request), 503)
 		f.equal("long wait", f.ask("", request), "200 a")
 	})
@@ -81,7 +81,7 @@ func TestUnusableProxiesAreReported(t *testing.T) {
 			f.proxy("a", nil).Close()
 			f.proxy("b", nil).Close()
 			f.equal("answer", f.ask(user, request), "502 b")
-			f.equal("reports", &f.store.reports, "a failed shop.test, b failed shop.test")
+			f.equal("reports", &f.store.Faults, "a failed shop.test, b failed shop.test")
 		})
 	}
 }
@@ -100,7 +100,7 @@ func TestFourAttempts(t *testing.T) {
 		}
 		want := map[string]string{connect: "2m0s", get: "2m15s"}[request] // a request ends after the check of its proxy
 		f.equal("time", took(func() { f.equal("answer", f.ask("", request), "504 d") }), want)
-		f.equal("reports", &f.store.reports, "")
+		f.equal("reports", &f.store.Faults, "")
 	})
 }
 
@@ -138,7 +138,7 @@ func TestRotatingProxyIsTriedAgain(t *testing.T) {
 			}
 		}, func(c *lease.Candidate) { c.Endpoint.Rotating = true })
 		f.equal("answer", f.ask("", request), "200 a")
-		f.equal("reports", &f.store.reports, "")
+		f.equal("reports", &f.store.Faults, "")
 	})
 }
 
@@ -149,7 +149,7 @@ func TestRetryUnderRate(t *testing.T) {
 		f.working("c")
 		f.equal("error", f.store.SetTargets([]lease.Rule{{Name: "shop.test", Rate: 1}}), nil)
 		f.equal("answer", f.ask("", request), "200 c")
-		f.equal("grants", &f.store.grants, "a shop.test, b shop.test, c shop.test")
+		f.equal("grants", &f.store.Grants, "a shop.test, b shop.test, c shop.test")
 	})
 }
 

@@ -96,7 +96,7 @@ func TestCopyTakesNoIdleConnection(t *testing.T) {
 		for _, want := range []string{"31s", "1s"} {
 			v.equal("time", took(func() { v.equal("status", v.read(v.Get(shop+"?id=1")).resp.StatusCode, 200) }), want)
 		}
-		v.equal("reports", &v.store.reports, "")
+		v.equal("reports", &v.store.Faults, "")
 	})
 }
 
@@ -160,7 +160,7 @@ func TestSiteThatIsAlwaysSlowGetsNoMoreCopies(t *testing.T) {
 			f.equal("page", f.ask("", fmt.Sprint(get, "report/", i)).body, "report")
 		}
 		f.equal("requests", requests.Load(), 8)
-		f.equal("reports", &f.store.reports, "")
+		f.equal("reports", &f.store.Faults, "")
 	})
 }
 

@@ -45,7 +45,7 @@ func TestSlowAnswerIsAwaited(t *testing.T) {
 			requests := v.slowSite(d)
 			v.equal("page", v.read(v.Get(shop+"report")).body, "report")
 			v.equal("requests", requests.Load(), 2)
-			v.equal("reports", &v.store.reports, "")
+			v.equal("reports", &v.store.Faults, "")
 		})
 	}
 }

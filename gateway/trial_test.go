@@ -121,7 +121,7 @@ func TestSiteThatTurnsTheGatewayAwayGetsTunnels(t *testing.T) {
 				advance(45 * time.Minute)
 				pages, _ = crawler.crawl(20)
 				f.equal("pages later", pages, 20)
-				f.equal("reports", &f.store.reports, "")
+				f.equal("reports", &f.store.Faults, "")
 			})
 		})
 	}

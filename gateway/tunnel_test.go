@@ -138,7 +138,7 @@ func TestSchemesOfProxies(t *testing.T) {
 			f.equal("dead destination, plain", f.ask("name=a", "GET http://dead.test/"), "502 a")
 			f.equal("wrong password", f.ask("name=b", connect), "502 b")
 			// Only SOCKS5 refuses a login before it knows the destination.
-			f.equal("reports", &f.store.reports, map[bool]string{true: "b failed shop.test"}[scheme[0] == 's'])
+			f.equal("reports", &f.store.Faults, map[bool]string{true: "b failed shop.test"}[scheme[0] == 's'])
 		})
 	}
 }

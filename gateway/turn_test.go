@@ -147,7 +147,7 @@ func TestReportCountsForTheLoadedSite(t *testing.T) {
 					}
 				}
 				f.call("session=s", "banned"+c.query)
-				f.equal("reports", &f.store.reports, "a banned shop.test")
+				f.equal("reports", &f.store.Faults, "a banned shop.test")
 			})
 		})
 	}
@@ -166,7 +166,7 @@ func TestSessionHasAProxyForEachRule(t *testing.T) {
 				f.equal("proxy for "+host, proxy, map[string]string{"cdn": "a", "shop": "b"}[host])
 			}
 			f.call("session=s", "banned?host=shop.test")
-			f.equal("reports", &f.store.reports, "b banned shop.test")
+			f.equal("reports", &f.store.Faults, "b banned shop.test")
 		})
 	}
 	virtual(t, func(f *fixture) {

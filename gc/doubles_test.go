@@ -13,6 +13,7 @@ import (
 
 	"github.com/proxyfleet/fleet/gc"
 	"github.com/proxyfleet/fleet/internal/testbed/double"
+	"github.com/proxyfleet/fleet/internal/testbed/recording"
 	"github.com/proxyfleet/fleet/provider"
 )
 
@@ -144,34 +145,22 @@ func sweeper(t *testing.T, r *records, backends map[string]*backend, change ...f
 func one(b *backend) map[string]*backend { return map[string]*backend{"cloud": b} }
 
 // ledger is a recorder that keeps a line for each call.
-type ledger struct {
-	mu    sync.Mutex
-	lines []string
-}
-
-func (l *ledger) note(format string, args ...any) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.lines = append(l.lines, fmt.Sprintf(format, args...))
-}
+type ledger struct{ recording.Events }
 
 func (l *ledger) Swept(provider, result string, took time.Duration) {
-	l.note("swept %s %s %v", provider, result, took)
+	l.Addf("swept %s %s %v", provider, result, took)
 }
 
 func (l *ledger) Collected(provider, kind, result string) {
-	l.note("collected %s %s %s", provider, kind, result)
+	l.Addf("collected %s %s %s", provider, kind, result)
 }
 
-func (l *ledger) Held(provider string, instances int) { l.note("held %s %d", provider, instances) }
+func (l *ledger) Held(provider string, instances int) { l.Addf("held %s %d", provider, instances) }
 
 // said returns the lines so far, in order, and forgets them.
 func (l *ledger) said() []string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	lines := append([]string{}, l.lines...)
+	lines := append([]string{}, l.Take()...)
 	slices.Sort(lines)
-	l.lines = nil
 	return lines
 }
 

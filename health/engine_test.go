@@ -17,6 +17,7 @@ import (
 
 	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/internal/testbed/double"
+	"github.com/proxyfleet/fleet/internal/testbed/recording"
 )
 
 const key = "default/one"
@@ -449,8 +450,8 @@ func TestNewIncarnation(t *testing.T) {
 		if len(f.ended) != 2 {
 			t.Errorf("%d probes ended, want 2: the one of the old incarnation is canceled", len(f.ended))
 		}
-		if got := drain(e); len(got) != 0 || len(r.seen()) != 1 {
-			t.Errorf("the result of the old incarnation counted: events %v, recorded %v", got, r.seen())
+		if got := drain(e); len(got) != 0 || len(r.All()) != 1 {
+			t.Errorf("the result of the old incarnation counted: events %v, recorded %v", got, r.All())
 		}
 		f.answer(ok(0))
 		tick() // its first probe began at once with the old answer
@@ -486,7 +487,7 @@ func TestRemove(t *testing.T) {
 			t.Errorf("a removed target had %d probes, want 1", len(got))
 		}
 		want := []string{"probed default/idle", "forgotten " + key, "forgotten default/idle"}
-		if diff := cmp.Diff(want, r.seen()); diff != "" {
+		if diff := cmp.Diff(want, r.All()); diff != "" {
 			t.Errorf("recorded (-want +got):\n%s", diff)
 		}
 	})
@@ -698,7 +699,7 @@ func TestRunEndsWithItsContext(t *testing.T) {
 		if len(f.active) != 0 {
 			t.Error("Run returned before its probes")
 		}
-		if got := r.seen(); len(got) != 0 {
+		if got := r.All(); len(got) != 0 {
 			t.Errorf("a result counted after the end: %v", got)
 		}
 		// A later Run takes the target up again, at once.
@@ -728,38 +729,23 @@ func TestRecorderReceivesEveryProbe(t *testing.T) {
 			tick()
 		}
 		want := slices.Repeat([]string{"probed " + key}, 3)
-		if diff := cmp.Diff(want, r.seen()); diff != "" {
+		if diff := cmp.Diff(want, r.All()); diff != "" {
 			t.Errorf("recorded (-want +got):\n%s", diff)
 		}
 	})
 }
 
-// notes is a Recorder that keeps its calls. The engine calls it one at a time; the lock is for the test that reads.
-type notes struct {
-	mu    sync.Mutex
-	lines []string
-}
+// notes is a Recorder that keeps its calls.
+type notes struct{ recording.Events }
 
 func (n *notes) Probed(key string, r health.Result) {
 	if r.At.IsZero() {
 		key += " at no time"
 	}
-	n.add("probed " + key)
+	n.Add("probed " + key)
 }
 
-func (n *notes) Forgotten(key string) { n.add("forgotten " + key) }
-
-func (n *notes) add(line string) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.lines = append(n.lines, line)
-}
-
-func (n *notes) seen() []string {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return slices.Clone(n.lines)
-}
+func (n *notes) Forgotten(key string) { n.Add("forgotten " + key) }
 
 func TestLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -823,7 +809,7 @@ func TestLocalFailuresDoNotCount(t *testing.T) {
 		f.answer(bad(health.PartyDial))
 		e.Hurry(key)
 		tick()
-		before, probes := snapshot(t, e, key), len(recorded.seen())
+		before, probes := snapshot(t, e, key), len(recorded.All())
 		drain(e)
 		log.Drain()
 
@@ -836,7 +822,7 @@ func TestLocalFailuresDoNotCount(t *testing.T) {
 		if diff := cmp.Diff(before, snapshot(t, e, key)); diff != "" {
 			t.Errorf("they changed what is known (-before +after):\n%s", diff)
 		}
-		if got := len(recorded.seen()); got != probes {
+		if got := len(recorded.All()); got != probes {
 			t.Errorf("%d of them were recorded", got-probes)
 		}
 		if got := drain(e); got != nil {

@@ -79,7 +79,8 @@ func (t *cooldownTable) latest(p *member, by *slot, target targetKey) (last *coo
 	}
 	for _, e := range exits {
 		all := e.cooldownsFor(target)
-		if c := cmp.Or(all[2], all[0]); c != nil && c.outcome != Unreachable && (last == nil || c.until.After(last.until)) {
+		own, whole := all[0], all[2]
+		if c := cmp.Or(whole, own); c != nil && c.outcome != Unreachable && (last == nil || c.until.After(last.until)) {
 			last = c
 		}
 	}

@@ -129,8 +129,7 @@ func (m *Memory) applyReport(id string, public Report, now time.Time) (failed st
 		if blamed {
 			m.failures.fail(p, t, now)
 		}
-		due := p.shouldNotify(now)
-		if due {
+		if p.shouldNotify(now) {
 			failed = p.candidate.Key
 		}
 	}

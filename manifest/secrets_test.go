@@ -6,37 +6,24 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	gocmp "github.com/google/go-cmp/cmp"
 
+	"github.com/proxyfleet/fleet/internal/testbed/recording"
 	"github.com/proxyfleet/fleet/manifest"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
 // names collects what a watch reports.
-type names struct {
-	mu  sync.Mutex
-	all []string
-}
+type names struct{ recording.Events }
 
-func (n *names) add(namespace, name string) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.all = append(n.all, namespace+"/"+name)
-}
+func (n *names) add(namespace, name string) { n.Add(namespace + "/" + name) }
 
 // take returns what was reported since the last call, each name once.
-func (n *names) take() []string {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	defer func() { n.all = nil }()
-	slices.Sort(n.all)
-	return slices.Compact(n.all)
-}
+func (n *names) take() []string { return slices.Compact(slices.Sorted(slices.Values(n.Take()))) }
 
 func (f *fixture) watch() *names {
 	n := &names{}

@@ -50,7 +50,7 @@ func TestSeriesArriveInOrder(t *testing.T) {
 	p := newProbes()
 	var want []string
 	for round := range 3 {
-		for _, i := range rand.Perm(100) {
+		for _, i := range rand.New(rand.NewPCG(1, uint64(round))).Perm(100) {
 			key := fmt.Sprintf("default/%d-%d", i, round)
 			p.Probed(key, health.Result{OK: true})
 			want = append(want, key)

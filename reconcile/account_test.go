@@ -74,7 +74,7 @@ func TestAccount(t *testing.T) {
 				if _, err := w.reconcile(); !errors.Is(err, c.err) {
 					t.Errorf("the pass returned %v, want %v", err, c.err)
 				}
-				calls := slices.DeleteFunc(w.journal.take(), func(call string) bool { return !strings.Contains(call, short) })
+				calls := slices.DeleteFunc(w.journal.Take(), func(call string) bool { return !strings.Contains(call, short) })
 				if !slices.Equal(c.calls, calls) {
 					t.Errorf("calls of the provider (-want +got):\n%s", cmp.Diff(c.calls, calls))
 				}

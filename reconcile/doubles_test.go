@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/internal/testbed/recording"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -24,31 +25,10 @@ var one = proxy.Key{Namespace: "default", Name: "one"}
 // hasher hashes for all tests of this package; it may be used concurrently, and its cache saves time.
 var hasher = NewHasher("test")
 
-// journal records the writes of the store and the calls of providers, in order.
-type journal struct {
-	mu    sync.Mutex
-	lines []string
-}
-
-func (j *journal) note(format string, args ...any) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.lines = append(j.lines, fmt.Sprintf(format, args...))
-}
-
-// take returns what happened since the last take.
-func (j *journal) take() []string {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	lines := j.lines
-	j.lines = nil
-	return lines
-}
-
 // journaledStore is a store that notes its writes. A write that would change nothing is noted as "compare".
 type journaledStore struct {
 	*proxy.Memory
-	journal *journal
+	journal *recording.Events
 	inputs  func() (proxy.Inputs, error) // nil: resolve the references of the spec
 	refuse  error                        // the error of writes; nil: they succeed
 
@@ -64,7 +44,7 @@ func (l *journaledStore) Inputs(ctx context.Context, p *proxy.Proxy) (proxy.Inpu
 }
 
 func (l *journaledStore) UpdateMeta(ctx context.Context, p *proxy.Proxy) (*proxy.Proxy, error) {
-	l.journal.note("finalizer %v", p.Finalizer)
+	l.journal.Addf("finalizer %v", p.Finalizer)
 	if l.refuse != nil {
 		return nil, l.refuse
 	}
@@ -74,9 +54,9 @@ func (l *journaledStore) UpdateMeta(ctx context.Context, p *proxy.Proxy) (*proxy
 func (l *journaledStore) UpdateStatus(ctx context.Context, p *proxy.Proxy) (*proxy.Proxy, error) {
 	c, _ := p.Status.Condition(proxy.Provisioned)
 	if was, err := l.Get(ctx, p.Key); err == nil && was.Status.Equal(p.Status) {
-		l.journal.note("compare")
+		l.journal.Addf("compare")
 	} else {
-		l.journal.note("%s", strings.TrimSpace(fmt.Sprintf("status %s %s", p.Status.Phase, c.Reason)))
+		l.journal.Addf("%s", strings.TrimSpace(fmt.Sprintf("status %s %s", p.Status.Phase, c.Reason)))
 	}
 	if l.refuse != nil {
 		return nil, l.refuse
@@ -91,7 +71,7 @@ func (l *journaledStore) UpdateStatus(ctx context.Context, p *proxy.Proxy) (*pro
 // edit of the zone, and no other, asks for another ID.
 type cloud struct {
 	name    string
-	journal *journal
+	journal *recording.Events
 	plan    func(provider.Request) error
 	create  func(context.Context, provider.Request) (provider.Instance, error)
 	get     func(context.Context) (provider.Instance, error)
@@ -116,7 +96,7 @@ func (c *cloud) Plan(r provider.Request) (string, error) {
 
 func (c *cloud) Create(ctx context.Context, r provider.Request) (provider.Instance, error) {
 	id, _ := c.Plan(r)
-	c.journal.note("create %s", id)
+	c.journal.Addf("create %s", id)
 	c.mu.Lock()
 	c.requests = append(c.requests, r)
 	c.deadline, _ = ctx.Deadline()
@@ -133,7 +113,7 @@ func (c *cloud) Create(ctx context.Context, r provider.Request) (provider.Instan
 }
 
 func (c *cloud) Get(ctx context.Context, ref provider.Ref) (provider.Instance, error) {
-	c.journal.note("get %s", ref.ID)
+	c.journal.Addf("get %s", ref.ID)
 	c.mu.Lock()
 	c.asked = append(c.asked, ref)
 	c.mu.Unlock()
@@ -146,7 +126,7 @@ func (c *cloud) Get(ctx context.Context, ref provider.Ref) (provider.Instance, e
 }
 
 func (c *cloud) Delete(ctx context.Context, ref provider.Ref) error {
-	c.journal.note("delete %s %s", ref.ID, cmp.Or(ref.Incarnation, "any"))
+	c.journal.Addf("delete %s %s", ref.ID, cmp.Or(ref.Incarnation, "any"))
 	if c.delete == nil {
 		return nil
 	}
@@ -195,7 +175,7 @@ func (offering) Offered(string) bool { return true }
 
 // world is a reconciler with doubles for all its dependencies.
 type world struct {
-	journal    *journal
+	journal    *recording.Events
 	store      *journaledStore
 	cloud      *cloud // is configured as "cloud"
 	other      *cloud // is configured as "other"
@@ -206,7 +186,7 @@ type world struct {
 
 // newWorld makes a world with these records.
 func newWorld(t testing.TB, records ...*proxy.Proxy) *world {
-	j := &journal{}
+	j := &recording.Events{}
 	cfg := proxy.MemoryConfig{Fleet: "test"}
 	for _, r := range records {
 		cfg.Records = append(cfg.Records, proxy.Record{Proxy: *r})

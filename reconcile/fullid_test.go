@@ -33,7 +33,7 @@ func TestFullID(t *testing.T) {
 			if _, err := w.reconcile(); err != nil {
 				t.Fatal(err)
 			}
-			if diff := cmp.Diff(wantCalls, w.journal.take()); diff != "" {
+			if diff := cmp.Diff(wantCalls, w.journal.Take()); diff != "" {
 				t.Errorf("calls (-want +got):\n%s", diff)
 			}
 			if diff := cmp.Diff(wantAnnotations, w.record(t).Annotations); diff != "" {
@@ -81,7 +81,7 @@ func TestShortID(t *testing.T) {
 				if _, err := w.reconcile(); !errors.Is(err, c.refuse) {
 					t.Errorf("the pass returned %v, want %v", err, c.refuse)
 				}
-				if diff := cmp.Diff(c.calls, w.journal.take()); diff != "" {
+				if diff := cmp.Diff(c.calls, w.journal.Take()); diff != "" {
 					t.Errorf("calls (-want +got):\n%s", diff)
 				}
 				if p := w.record(t); p.Status.Instance.ID != c.id || p.Annotations[proxy.InstanceIDAnnotation] != c.annotation {

@@ -104,7 +104,7 @@ func TestRollout(t *testing.T) {
 							calls = calls[1:] // there may be thousands in the queue
 						}
 					}
-					if diff := cmp.Diff(calls, w.journal.take()); diff != "" {
+					if diff := cmp.Diff(calls, w.journal.Take()); diff != "" {
 						t.Errorf("calls (-want +got):\n%s", diff)
 					}
 					if diff := diffStatus(want, w.record(t).Status); diff != "" {
@@ -153,9 +153,9 @@ func TestRolloutNotice(t *testing.T) {
 		if _, err := w.store.UpdateStatus(t.Context(), b); err != nil {
 			t.Fatal(err)
 		}
-		w.journal.take()
+		w.journal.Take()
 		time.Sleep(59 * time.Second)
-		if now := told(); now != first || !strings.Contains(now, "1") || w.journal.take() != nil {
+		if now := told(); now != first || !strings.Contains(now, "1") || w.journal.Take() != nil {
 			t.Errorf("told %q, then %q", first, now)
 		}
 		time.Sleep(time.Second)
@@ -229,12 +229,12 @@ func TestMaxInstances(t *testing.T) {
 					t.Fatal(err)
 				}
 				if !test.full {
-					if calls := w.journal.take(); len(calls) != 3 || !strings.HasPrefix(calls[1], "create") {
+					if calls := w.journal.Take(); len(calls) != 3 || !strings.HasPrefix(calls[1], "create") {
 						t.Errorf("calls %q, want an intent, a create and a status", calls)
 					}
 					return
 				}
-				if diff := cmp.Diff([]string{"status Pending QuotaExceeded"}, w.journal.take()); diff != "" {
+				if diff := cmp.Diff([]string{"status Pending QuotaExceeded"}, w.journal.Take()); diff != "" {
 					t.Errorf("calls (-want +got):\n%s", diff)
 				}
 				want := proxy.Status{}

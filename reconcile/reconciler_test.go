@@ -54,7 +54,7 @@ func (r row) run(t *testing.T) {
 	if !errors.Is(err, r.err) {
 		t.Errorf("error %v, want %v", err, r.err)
 	}
-	calls := w.journal.take()
+	calls := w.journal.Take()
 	if diff := cmp.Diff(r.calls, calls, cmpopts.EquateEmpty()); diff != "" {
 		t.Errorf("calls (-want +got):\n%s", diff)
 	}
@@ -299,7 +299,7 @@ func judged(s health.Snapshot) func(*world) {
 // earlierPass makes a pass, drops its calls from the journal, and lets a second go by.
 func earlierPass(w *world) {
 	_, _ = w.reconcile()
-	w.journal.take()
+	w.journal.Take()
 	time.Sleep(time.Second)
 }
 
@@ -382,7 +382,7 @@ func TestReconcile(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), "format 2") {
 			t.Errorf("error %v does not name the format", err)
 		}
-		if calls := w.journal.take(); calls != nil {
+		if calls := w.journal.Take(); calls != nil {
 			t.Errorf("calls %q", calls)
 		}
 	})
@@ -424,7 +424,7 @@ func TestConflicts(t *testing.T) {
 				if _, err := w.reconcile(); !errors.Is(err, proxy.ErrConflict) {
 					t.Errorf("error %v, want a conflict", err)
 				}
-				calls := w.journal.take()
+				calls := w.journal.Take()
 				i := slices.IndexFunc(calls, func(call string) bool { return !strings.HasPrefix(call, "get") })
 				if i < 0 || i != len(calls)-1 {
 					t.Errorf("the write that conflicts is not the last call: %q", calls)

@@ -357,7 +357,7 @@ func TestADrainOutlastsFailures(t *testing.T) {
 				pass := func(get func(*world)) []string {
 					get(w)
 					_, _ = w.reconcile()
-					return w.journal.take()
+					return w.journal.Take()
 				}
 				works, fails := has(there(provider.Running, "i-1")), getFails(failure("get", class))
 				pass(works)

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -10,13 +9,13 @@ import (
 	"os"
 	"os/exec"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/proxyfleet/fleet/discovery/client"
 	"github.com/proxyfleet/fleet/internal/testbed/cluster"
+	"github.com/proxyfleet/fleet/internal/testbed/double"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
@@ -155,29 +154,10 @@ func use(t *testing.T, l lease.Lease, target string) {
 	}
 }
 
-// phaseLog notes each phase that a proxy is seen in.
-type phaseLog struct {
-	mu   sync.Mutex
-	seen bytes.Buffer
-}
-
-func (v *phaseLog) Write(b []byte) (int, error) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	return v.seen.Write(b)
-}
-
-// phases are lines of a name and a phase.
-func (v *phaseLog) phases() string {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	return v.seen.String()
-}
-
-// watch keeps a phaseLog over the proxies until the end of the test.
-func (r *clusterEnv) watch() *phaseLog {
+// watch logs lines with the name and the phase of a proxy until the end of the test.
+func (r *clusterEnv) watch() *double.Log {
 	r.t.Helper()
-	v := &phaseLog{}
+	v := &double.Log{}
 	cmd := exec.Command(r.cluster.KubectlPath(), "--kubeconfig="+r.cluster.Kubeconfig(), "get", "proxies", "--watch",
 		`--output=jsonpath={.metadata.name} {.status.phase}{"\n"}`)
 	cmd.Env = append(os.Environ(), "KUBECACHEDIR="+r.path("kubectl"), "KUBERC=off")
@@ -190,7 +170,7 @@ func (r *clusterEnv) watch() *phaseLog {
 		_ = cmd.Wait()
 	})
 	poll.For(r.t, func() string {
-		if v.phases() == "" {
+		if v.String() == "" {
 			return "the phaseLog has not begun"
 		}
 		return ""
@@ -331,7 +311,7 @@ func (r *clusterEnv) failover(leader, follower *server) {
 	poll.Until(t, "the log says that leases were lost", func() bool {
 		return strings.Contains(follower.log.String(), "leases and cooldowns of the earlier leader are lost")
 	})
-	for line := range strings.Lines(v.phases()) {
+	for line := range strings.Lines(v.String()) {
 		if name, phase, _ := strings.Cut(strings.TrimSpace(line), " "); phase != "Ready" {
 			t.Errorf("%s was %s", name, phase)
 		}

@@ -43,7 +43,7 @@ func (f *rig) fetchAll(pages int) map[string]int {
 		advance(10 * time.Millisecond)
 	}
 	attempts := map[string]int{}
-	for _, proxy := range f.seen.take() {
+	for _, proxy := range f.seen.Take() {
 		attempts[proxy]++
 	}
 	return attempts
@@ -59,7 +59,7 @@ func TestProxyThatBreaksOffEveryBodyLeaves(t *testing.T) {
 			if got := f.fetchAll(200)["a"]; got > 5 {
 				f.Errorf("the proxy has had %d attempts", got)
 			}
-			f.equal("faults", &f.store.faults, "a unreachable shop.test")
+			f.equal("faults", &f.store.Faults, "a unreachable shop.test")
 		})
 	}
 }
@@ -80,7 +80,7 @@ func TestSiteThatBreaksOffCostsNoProxyItsPlace(t *testing.T) {
 					f.site(name, site)
 				}
 				f.fetchAll(150)
-				faults = append(faults, f.store.faults.take()...)
+				faults = append(faults, f.store.Faults.Take()...)
 			})
 		}
 		if len(faults) > 0 {
@@ -99,7 +99,7 @@ func TestClientThatLeavesAQuietStreamBlamesNoProxy(t *testing.T) {
 		})
 		f.working("b")
 		f.fetchAll(40)
-		f.equal("faults", &f.store.faults, "")
+		f.equal("faults", &f.store.Faults, "")
 	})
 }
 

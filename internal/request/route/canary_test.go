@@ -101,7 +101,7 @@ func TestRunsOfBadURLsCostLittle(t *testing.T) {
 					})
 				}
 				f.equal(fmt.Sprint(spent, " is short"), spent <= test.most, true)
-				f.equal("faults", &f.store.faults, "")
+				f.equal("faults", &f.store.Faults, "")
 			})
 		})
 	}

@@ -109,7 +109,7 @@ func TestDeadExitsCostFewPages(t *testing.T) {
 						lost++
 					}
 				}
-				f.equal("faults", &f.store.faults, "")
+				f.equal("faults", &f.store.Faults, "")
 				if lost >= 3 {
 					f.Errorf("%d of 300 pages are lost", lost)
 				}
@@ -261,7 +261,7 @@ func TestErrorsOfVendorTeachNothing(t *testing.T) {
 			for i := range 20 {
 				f.equal("answer", f.send(shop(""), http.MethodGet, fmt.Sprint("/", i)), "200 b")
 			}
-			if faults := f.store.faults.String(); len(f.store.Paces()) > 0 || strings.Contains(faults, "banned") || strings.Contains(faults, "rate_limited") {
+			if faults := f.store.Faults.String(); len(f.store.Paces()) > 0 || strings.Contains(faults, "banned") || strings.Contains(faults, "rate_limited") {
 				f.Errorf("paces %v, faults %s", f.store.Paces(), faults)
 			}
 		})
@@ -276,7 +276,7 @@ func TestAccountErrorCountsOnceForEachTarget(t *testing.T) {
 			for range 5 {
 				f.equal("answer", fetch(shop("")), "proxy a")
 			}
-			f.equal("faults", &f.store.faults, "a failed shop.test")
+			f.equal("faults", &f.store.Faults, "a failed shop.test")
 			fetch(to("news.test", ""))
 			fetch(to("blog.test", ""))
 			f.equal("answer after three targets", fetch(route.Request{Target: "shop.test"}), "fleet")

@@ -50,7 +50,7 @@ func TestRetryAfterHoldsForKey(t *testing.T) {
 		for i := range 4 { // three begin the hold, and the fourth shows that they are not the cause
 			f.send(shop(""), http.MethodGet, fmt.Sprint("/", i), spent)
 		}
-		f.seen.take()
+		f.seen.Take()
 		advance(time.Minute)
 		f.equal("a new URL", f.send(shop(""), http.MethodGet, "/later", spent), "fleet")
 		f.equal("requests", &f.seen, "")

@@ -82,7 +82,7 @@ func TestLatePagesMoveNoSession(t *testing.T) {
 			f.send(shop("s"), http.MethodGet, "/slow1")
 			f.equal("answer", f.send(shop("s"), http.MethodGet, "/slow2"), "200 a")
 			f.equal("the next answer", f.get(shop("s")), "200 a")
-			f.equal("faults", &f.store.faults, "")
+			f.equal("faults", &f.store.Faults, "")
 		})
 	}
 }
@@ -117,7 +117,7 @@ func TestLatePageIsNoRefusal(t *testing.T) {
 		for i := range 30 {
 			f.equal("wait", took(func() { f.equal("status", f.page(shop(""), "/slow", i)[:3], "200") }), "15s")
 		}
-		f.equal("faults", &f.store.faults, "")
+		f.equal("faults", &f.store.Faults, "")
 		f.equal("learned paces", len(f.store.Paces()), 0)
 	})
 }
@@ -159,6 +159,6 @@ func TestSilentProxyLeavesRotationWhenClientsGiveUp(t *testing.T) {
 			cancel()
 		}
 		f.equal(fmt.Sprint(lost, " lost pages are few"), lost <= 3, true)
-		f.equal("faults", &f.store.faults, "a unreachable shop.test")
+		f.equal("faults", &f.store.Faults, "a unreachable shop.test")
 	})
 }

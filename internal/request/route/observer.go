@@ -124,8 +124,7 @@ func (o *observer) beginSample(p *reply, head []byte) {
 	if method := p.request.Method; (method != "" && method != http.MethodGet) || !isPage(p.resp) || !isHTML(p.resp) {
 		return
 	}
-	wanted := o.pages.MayLook()
-	if !wanted {
+	if !o.pages.MayLook() {
 		return
 	}
 	p.sample = blockpage.NewSample(head, p.resp.Body)

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/testbed/recording"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -61,15 +62,15 @@ func TestRedirectToAnotherHostKeepsItsAddress(t *testing.T) {
 
 func TestRedirectKeepsTheExitOfRotatingProxy(t *testing.T) {
 	eachFront(t, func(f *rig) {
-		var logins events
+		var logins recording.Events
 		f.site("a", func(w http.ResponseWriter, r *http.Request) {
-			logins.add(r.Header.Get("Proxy-Authorization"))
+			logins.Add(r.Header.Get("Proxy-Authorization"))
 			redirecting(w, r)
 		}, rotating)
 		for path := range strings.FieldsSeq("/start /end /end") {
 			f.page(shop(""), path)
 		}
-		if all := logins.take(); len(all) != 3 || all[0] != all[1] || all[1] == all[2] {
+		if all := logins.Take(); len(all) != 3 || all[0] != all[1] || all[1] == all[2] {
 			f.Errorf("logins %q, want one twice and then another", all)
 		}
 	})

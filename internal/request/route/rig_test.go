@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -19,6 +18,7 @@ import (
 	"github.com/proxyfleet/fleet/internal/network/forward"
 	"github.com/proxyfleet/fleet/internal/request/route"
 	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
+	"github.com/proxyfleet/fleet/internal/testbed/recording"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/secret"
@@ -34,64 +34,9 @@ type rig struct {
 
 // surroundings are what the processes of a test share.
 type surroundings struct {
-	store   *store
+	store   *recording.Store
 	network *mocknet.Network
-	seen    events // the proxy of each request that has reached a site
-}
-
-type events struct {
-	mu   sync.Mutex
-	list []string
-}
-
-func (e *events) add(words ...string) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.list = append(e.list, strings.Join(words, " "))
-}
-
-// take returns the events, and forgets them.
-func (e *events) take() []string {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	list := e.list
-	e.list = nil
-	return list
-}
-
-func (e *events) String() string {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return strings.Join(e.list, ", ")
-}
-
-// store records grants and reports, and can be unavailable.
-type store struct {
-	*lease.Memory
-	down                      atomic.Bool
-	names                     sync.Map // by lease
-	grants, faults, successes events
-}
-
-func (s *store) Acquire(ctx context.Context, r lease.Request) (lease.Grant, error) {
-	if s.down.Load() {
-		return lease.Grant{}, lease.ErrNotReady
-	}
-	g, err := s.Memory.Acquire(ctx, r)
-	for _, l := range g.Leases {
-		s.names.Store(l.ID, l.Proxy.Name)
-		s.grants.add(l.Proxy.Name, l.Target)
-	}
-	return g, err
-}
-
-func (s *store) Report(ctx context.Context, id string, r lease.Report) error {
-	if name, _ := s.names.Load(id); r.Outcome == lease.OK {
-		s.successes.add(name.(string))
-	} else {
-		s.faults.add(name.(string), string(r.Outcome), r.Target)
-	}
-	return s.Memory.Report(ctx, id, r)
+	seen    recording.Events // the proxy of each request that has reached a site
 }
 
 // asGateway runs a test with the router of a gateway.
@@ -113,7 +58,7 @@ func run(t *testing.T, gateway bool, test func(*rig), options ...func(*route.Con
 	synctest.Test(t, func(t *testing.T) {
 		m, err := lease.NewMemory(lease.Config{})
 		testenv.Check(t, err)
-		f := &rig{T: t, surroundings: &surroundings{store: &store{Memory: m}, network: mocknet.InMemory(t)}}
+		f := &rig{T: t, surroundings: &surroundings{store: &recording.Store{Memory: m}, network: mocknet.InMemory(t)}}
 		c := route.Config{
 			Store: f.store, Gateway: gateway, Retries: 3, DialTimeout: 10 * time.Second, Timeout: 30 * time.Second,
 			Base: &http.Transport{DialContext: f.network.DialOwn}, Logger: slog.New(slog.DiscardHandler),
@@ -184,7 +129,7 @@ func (f *rig) site(name string, h http.HandlerFunc, options ...func(*lease.Candi
 // relay returns a proxy behind which every host answers with h, except dead.test.
 func (f *rig) relay(name string, h http.HandlerFunc) http.HandlerFunc {
 	return f.network.Front(func(w http.ResponseWriter, r *http.Request) {
-		f.seen.add(name)
+		f.seen.Add(name)
 		h(w, r)
 	}, nil)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/proxyfleet/fleet/discovery/client"
 	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/internal/request/route"
+	"github.com/proxyfleet/fleet/internal/testbed/recording"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/proxy"
@@ -26,7 +27,7 @@ type server struct {
 	handler  http.Handler
 	delay    atomic.Int64 // of each call
 	released bool         // it has no history, like 0.5.0
-	bodies   events
+	bodies   recording.Events
 }
 
 func newServer(t *testing.T, store lease.Store) *server {
@@ -40,7 +41,7 @@ func (s *server) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.Body != nil {
 		body, _ = io.ReadAll(r.Body)
 	}
-	s.bodies.add(string(body))
+	s.bodies.Add(string(body))
 	if d := time.Duration(s.delay.Load()); d > 0 && !pause.For(r.Context(), d) {
 		return nil, r.Context().Err()
 	}
@@ -172,7 +173,7 @@ func TestArrivedPageDoesNotWaitForServer(t *testing.T) {
 			advance(time.Second)
 			s.delay.Store(0)
 			advance(17 * time.Second)
-			f.equal("successes, once the server is back", &f.store.successes, "a")
+			f.equal("successes, once the server is back", &f.store.Successes, "a")
 		})
 	}
 }

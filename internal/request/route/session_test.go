@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/request/route"
+	"github.com/proxyfleet/fleet/internal/testbed/recording"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 )
@@ -17,8 +18,8 @@ import (
 func TestSessionHasOneLease(t *testing.T) {
 	asGateway(t, func(f *rig) {
 		f.working("a", "b")
-		f.store.down.Store(true) // so that all ask at once
-		time.AfterFunc(time.Second, func() { f.store.down.Store(false) })
+		f.store.Down.Store(true) // so that all ask at once
+		time.AfterFunc(time.Second, func() { f.store.Down.Store(false) })
 		var all sync.WaitGroup
 		for range 2 {
 			all.Go(func() { f.equal("request", f.get(shop("s")), "200 a") })
@@ -30,7 +31,7 @@ func TestSessionHasOneLease(t *testing.T) {
 			advance(4 * time.Minute)
 			f.equal("page", tunnel.get(), "200 a")
 		}
-		f.equal("grants", &f.store.grants, "a shop.test")
+		f.equal("grants", &f.store.Grants, "a shop.test")
 		tunnel.get("Connection: close\r\n")
 		tunnel.Close()
 		advance(59 * time.Second)
@@ -86,7 +87,7 @@ func TestDeadDestinationMovesNoSession(t *testing.T) {
 		id := f.leaseOf("s")
 		fetch(to("dead.test", "s"))
 		f.equal("lease", f.leaseOf("s"), id)
-		f.equal("faults", &f.store.faults, "")
+		f.equal("faults", &f.store.Faults, "")
 	})
 }
 
@@ -97,7 +98,7 @@ func TestSessionOutlastsDeadDestination(t *testing.T) {
 			f.get(to("dead.test", "s"))
 		}
 		f.equal("answer", f.get(shop("s")), "200 a")
-		f.equal("faults", &f.store.faults, "")
+		f.equal("faults", &f.store.Faults, "")
 	})
 }
 
@@ -125,8 +126,8 @@ func TestTunnelsLeaveBrokenProxy(t *testing.T) {
 			f.working("b")
 			f.equal("tunnel", f.tunnelOnce(shop("s")), "200 b")
 			f.equal("request", f.get(shop("s")), "200 b")
-			f.equal("grants", &f.store.grants, "a shop.test, b shop.test")
-			f.equal("faults", &f.store.faults, "a unreachable shop.test")
+			f.equal("grants", &f.store.Grants, "a shop.test, b shop.test")
+			f.equal("faults", &f.store.Faults, "a unreachable shop.test")
 		})
 	}
 }
@@ -142,7 +143,7 @@ func TestRequestsLeaveBrokenProxy(t *testing.T) {
 			f.equal("requests through other proxies", &f.seen, "")
 			f.equal("the third answer", f.get(shop("s")), "200 b")
 			f.equal("the next answer", f.get(shop("s")), "200 b")
-			f.equal("faults", &f.store.faults, "a unreachable shop.test")
+			f.equal("faults", &f.store.Faults, "a unreachable shop.test")
 			f.equal("leases of the broken proxy", f.store.Active("default/a"), 0)
 		})
 	}
@@ -164,7 +165,7 @@ func TestRequestsLeaveUnhealthyProxy(t *testing.T) {
 				f.send(shop("s"), http.MethodPost, "/")
 			}
 			f.equal("answer", f.get(shop("s")), "200 a")
-			f.equal("faults", &f.store.faults, faults)
+			f.equal("faults", &f.store.Faults, faults)
 		})
 	}
 }
@@ -246,16 +247,16 @@ func TestMovedSessionKeepsItsTarget(t *testing.T) {
 		f.get(shop("s"))
 		f.tunnelOnce(to("images.test", "s"))
 		f.report("s", lease.Banned)
-		f.equal("faults", &f.store.faults, "a unreachable images.test, b banned shop.test")
+		f.equal("faults", &f.store.Faults, "a unreachable images.test, b banned shop.test")
 	})
 }
 
 func TestSessionKeepsNewAddressOfRotatingProxy(t *testing.T) {
 	eachFront(t, func(f *rig) {
-		var logins events
+		var logins recording.Events
 		f.site("a", func(w http.ResponseWriter, r *http.Request) {
 			login := r.Header.Get("Proxy-Authorization")
-			logins.add(login)
+			logins.Add(login)
 			if strings.HasPrefix(logins.String()+",", login+",") {
 				w.WriteHeader(http.StatusForbidden)
 			}

@@ -24,7 +24,7 @@ func TestSitesInsideTunnelsCannotSuspendAProxy(t *testing.T) {
 			testenv.Check(f, err)
 			f.equal("answer", f.do(route.Request{Target: host}, req), "proxy a")
 		}
-		f.equal("faults", &f.store.faults, "a failed host0.test")
+		f.equal("faults", &f.store.Faults, "a failed host0.test")
 	}, func(c *route.Config) {
 		c.Base.TLSClientConfig, c.Base.TLSHandshakeTimeout, c.Base.MaxResponseHeaderBytes = trust, time.Minute, 1<<20
 		c.Base.ResponseHeaderTimeout = time.Minute

@@ -147,8 +147,7 @@ func (p *Pool) takeIdle(key connKey, x *Exchange) *conn {
 	if c == nil || survivesStale(x.request) {
 		return c
 	}
-	fresh := p.keepAlives.isFresh(x.ctx, c, x.via.Hooks.ExpectedDelay())
-	if fresh {
+	if p.keepAlives.isFresh(x.ctx, c, x.via.Hooks.ExpectedDelay()) {
 		return c
 	}
 	watched := p.keepAlives.watch(c)

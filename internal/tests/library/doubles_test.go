@@ -3,8 +3,6 @@ package library
 import (
 	"context"
 	"errors"
-	"fmt"
-	"sync"
 	"time"
 
 	"github.com/proxyfleet/fleet"
@@ -20,27 +18,6 @@ var one = proxy.Key{Namespace: "default", Name: "one"}
 
 // hasher hashes for all tests of this package; it may be used concurrently, and its cache saves time.
 var hasher = fleet.NewHasher("test")
-
-// journal records events in order.
-type journal struct {
-	mu    sync.Mutex
-	lines []string
-}
-
-func (j *journal) note(format string, args ...any) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.lines = append(j.lines, fmt.Sprintf(format, args...))
-}
-
-// take returns what happened since the last take.
-func (j *journal) take() []string {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	lines := j.lines
-	j.lines = nil
-	return lines
-}
 
 // failure is an error of a provider.
 func failure(op string, class provider.Class) *provider.Error {

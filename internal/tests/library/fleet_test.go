@@ -18,6 +18,7 @@ import (
 	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/internal/testbed/double"
+	"github.com/proxyfleet/fleet/internal/testbed/recording"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/provider/providertest"
@@ -423,21 +424,21 @@ func (d wrapper) Unwrap() provider.Provider { return d.Provider }
 // TestRunEndsInOrder: the passes cancel their calls, and the providers stop after them.
 func TestRunEndsInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		j := &journal{}
+		j := &recording.Events{}
 		hung := &cloud{create: func(ctx context.Context, _ provider.Request) (provider.Instance, error) {
-			j.note("create begins")
+			j.Addf("create begins")
 			<-ctx.Done()
 			time.Sleep(time.Second)
-			j.note("create ends")
+			j.Addf("create ends")
 			return provider.Instance{}, provider.Interrupted(ctx, "create")
 		}}
 		s := newSite(t, func(c *fleet.Config) {
 			c.Providers["hung"] = wrapper{runner{hung, func(ctx context.Context) error {
-				j.note("provider begins")
+				j.Addf("provider begins")
 				<-ctx.Done()
-				j.note("provider is told to end")
+				j.Addf("provider is told to end")
 				time.Sleep(time.Second)
-				j.note("provider ends")
+				j.Addf("provider ends")
 				return nil
 			}}}
 		}).run()
@@ -445,7 +446,7 @@ func TestRunEndsInOrder(t *testing.T) {
 		s.declare("one", proxy.Spec{Provider: "hung"})
 		time.Sleep(10 * time.Second)
 		s.ends()
-		if diff := cmp.Diff([]string{"provider begins", "create begins", "create ends", "provider is told to end", "provider ends"}, j.take()); diff != "" {
+		if diff := cmp.Diff([]string{"provider begins", "create begins", "create ends", "provider is told to end", "provider ends"}, j.Take()); diff != "" {
 			t.Errorf("what happened (-want +got):\n%s", diff)
 		}
 		p, err := s.store.Get(t.Context(), one)

@@ -2,7 +2,6 @@ package library
 
 import (
 	"fmt"
-	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -11,23 +10,19 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/proxyfleet/fleet"
+	"github.com/proxyfleet/fleet/internal/testbed/recording"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
 // testRecorder is a Recorder that keeps the calls of BecameReady.
-type testRecorder struct {
-	mu    sync.Mutex
-	ready []string
-}
+type testRecorder struct{ ready recording.Events }
 
 func (*testRecorder) Reconciled(string, string, time.Duration) {}
 func (*testRecorder) PhaseChanged(string, string, string)      {}
 
 func (r *testRecorder) BecameReady(provider string, took time.Duration) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.ready = append(r.ready, fmt.Sprintf("%q %v", provider, took))
+	r.ready.Addf("%q %v", provider, took)
 }
 
 // TestBecameReady: BecameReady is called once per record.
@@ -46,12 +41,9 @@ func TestBecameReady(t *testing.T) {
 		}
 		want := func(what string, ready ...string) {
 			t.Helper()
-			heard.mu.Lock()
-			defer heard.mu.Unlock()
-			if diff := cmp.Diff(ready, heard.ready, cmpopts.EquateEmpty()); diff != "" {
+			if diff := cmp.Diff(ready, heard.ready.Take(), cmpopts.EquateEmpty()); diff != "" {
 				t.Errorf("%s (-want +got):\n%s", what, diff)
 			}
-			heard.ready = nil
 		}
 		s := sites[0]
 		s.declare("one", proxy.Spec{Provider: "memory"})

@@ -1,21 +1,21 @@
 package released
 
 import (
-	"bytes"
 	"crypto/x509"
 	"encoding/json"
 	"encoding/pem"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
+
+	"github.com/proxyfleet/fleet/internal/testbed/double"
 )
 
 // apiToken is the token of the API.
@@ -132,20 +132,11 @@ func always(status int) http.HandlerFunc {
 }
 
 // inbox keeps the headers and bodies of all requests.
-type inbox struct {
-	mu   sync.Mutex
-	text bytes.Buffer
-}
+type inbox struct{ double.Log }
 
 func (i *inbox) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	_ = r.Header.Write(&i.text)
-	_, _ = io.Copy(&i.text, r.Body)
+	request, _ := httputil.DumpRequest(r, true)
+	_, _ = i.Write(request)
 }
 
-func (i *inbox) contains(text string) bool {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	return bytes.Contains(i.text.Bytes(), []byte(text))
-}
+func (i *inbox) contains(text string) bool { return strings.Contains(i.String(), text) }

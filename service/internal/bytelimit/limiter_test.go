@@ -89,9 +89,10 @@ func (p *process) isClosed() bool { synctest.Wait(); return len(*p.closed.Load()
 
 // load runs transfers until they are refused, and adds the bytes that they may pass on.
 func (p *process) load(transfers *sync.WaitGroup, passed *atomic.Int64) {
-	for range 8 {
+	for seed := range uint64(8) {
+		random := rand.New(rand.NewPCG(seed, 1))
 		transfers.Go(func() {
-			for n := 1000; p.Allowance(paid, "").Spend(n) == nil; n = 1 + rand.IntN(4000) {
+			for n := 1000; p.Allowance(paid, "").Spend(n) == nil; n = 1 + random.IntN(4000) {
 				passed.Add(int64(n))
 				time.Sleep(100 * time.Microsecond)
 			}
@@ -108,7 +109,7 @@ func TestKillsPassNoMoreThanTheLimitAndLoseLittle(t *testing.T) {
 		for i := range kills + 1 {
 			p := start(t, &d, "day")
 			if p.load(&transfers, &passed); i < kills {
-				time.Sleep(rand.N(15 * time.Millisecond))
+				time.Sleep(time.Duration(i*i*811) * time.Microsecond)
 				p.kill()
 			}
 			transfers.Wait()
