@@ -398,3 +398,25 @@ func TestSessionsLeaveAllProxiesWhoseBlockPagesAreReported(t *testing.T) {
 		f.equal(fmt.Sprint(reports, " block pages are at most one for each pair of blocked session and proxy"), reports <= 3*len(blocked), true)
 	})
 }
+
+// A URL may show a block page to every address. The other URLs of the session must still be sent.
+func TestReportsThroughAllProxiesLeaveTheSessionOne(t *testing.T) {
+	for _, names := range []string{"a", "ab"} {
+		run(t, false, func(f *rig) {
+			for _, name := range strings.Split(names, "") {
+				f.working(name)
+			}
+			f.store.Set(lease.Candidate{Key: "default/dead", Endpoint: lease.Endpoint{Namespace: "default", Name: "dead"}, MaxLeases: 1})
+			began := time.Now()
+			for range 4 {
+				way := f.begin(shop("s"))
+				resp, err := way.RoundTrip(httptest.NewRequestWithContext(f.Context(), http.MethodGet, "http://shop.test/captcha", nil))
+				testenv.Check(f, err)
+				resp.Body.Close()
+				route.ReportBlocked(resp)
+				advance(time.Second)
+			}
+			f.equal("no request waits for the unhealthy proxy", time.Since(began) < 5*time.Second, true)
+		})
+	}
+}
