@@ -52,7 +52,7 @@ func New(cfg Config) (*Engine, error) {
 		urls:     urlTable{},
 		schedule: schedule{failingSlots: (cfg.Workers + 1) / 2},
 		entries:  map[string]*entry{},
-		overdue:  overdueCalls{of: map[instance]int{}},
+		overdue:  overdueCalls{of: map[probed]int{}},
 
 		demand:         demand{latest: time.Now()},
 		fallbackDemand: demand{latest: time.Now()},

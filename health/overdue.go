@@ -24,17 +24,20 @@ var (
 	errTooManyOverdue = errors.New("the prober has not returned from too many probes")
 )
 
-type instance struct{ key, incarnation string }
+// probed is an instance with one of its URLs.
+type probed struct{ key, incarnation, url string }
+
+func probedOf(t Target) probed { return probed{t.Key, t.Incarnation, t.URL} }
 
 // overdueCalls counts the abandoned calls of the prober until they return.
 type overdueCalls struct {
 	logged sync.Once
 
 	mu sync.Mutex
-	of map[instance]int
+	of map[probed]int
 }
 
-func (o *overdueCalls) add(i instance, n int) {
+func (o *overdueCalls) add(i probed, n int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.of[i] += n; o.of[i] == 0 {
@@ -42,8 +45,8 @@ func (o *overdueCalls) add(i instance, n int) {
 	}
 }
 
-// count reports whether an instance has such a call, and returns how many instances have one.
-func (o *overdueCalls) count(i instance) (has bool, instances int) {
+// count reports whether i has such a call, and returns how many have one.
+func (o *overdueCalls) count(i probed) (has bool, all int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.of[i] > 0, len(o.of)
@@ -52,7 +55,7 @@ func (o *overdueCalls) count(i instance) (has bool, instances int) {
 // callProber returns an error if the prober panics or is overdue. It waits for the deadline even if ctx is canceled, so that the
 // next probe of the target does not fail because of a prober that is only slow to stop.
 func (e *Engine) callProber(ctx context.Context, t Target) (Result, error) {
-	i := instance{t.Key, t.Incarnation}
+	i := probedOf(t)
 	if err := e.admit(i); err != nil {
 		return Result{}, err
 	}
@@ -79,14 +82,14 @@ func (e *Engine) callProber(ctx context.Context, t Target) (Result, error) {
 	return Result{}, errOverdue
 }
 
-// admit bounds the abandoned calls: an instance has at most one. Above the limit, only healthy targets are probed, so that they
+// admit bounds the abandoned calls: an instance has at most one for each URL. Above the limit, only healthy targets are probed, so that they
 // keep serving, and no target becomes healthy.
-func (e *Engine) admit(i instance) error {
-	has, instances := e.overdue.count(i)
+func (e *Engine) admit(i probed) error {
+	has, all := e.overdue.count(i)
 	if has {
 		return errStillOverdue
 	}
-	if instances < overduePerWorker*e.cfg.Workers {
+	if all < overduePerWorker*e.cfg.Workers {
 		return nil
 	}
 	if known, _ := e.Snapshot(i.key, i.incarnation); known.Verdict != Healthy {

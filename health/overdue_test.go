@@ -95,3 +95,23 @@ func TestOverdueProbesAreBounded(t *testing.T) {
 		}
 	})
 }
+
+func TestOverdueProbeGoesOnToTheNextURL(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e, err := health.New(health.Config{Prober: health.ProberFunc(func(_ context.Context, target health.Target) health.Result {
+			if target.URL == "http://first.test/" {
+				<-t.Context().Done()
+			}
+			return health.Result{OK: true}
+		})})
+		if err != nil {
+			t.Fatal(err)
+		}
+		go func() { _ = e.Run(t.Context()) }()
+		err = e.Set(health.Target{Key: "a", Scheme: "http", Host: "192.0.2.1", Port: 3128, URLs: []string{"http://first.test/", "http://second.test/"}})
+		time.Sleep(10 * time.Minute)
+		if s, _ := e.Snapshot("a", ""); err != nil || s.Verdict != health.Healthy {
+			t.Errorf("the verdict is %s, and the error %v", s.Verdict, err)
+		}
+	})
+}

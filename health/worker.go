@@ -77,7 +77,8 @@ func (e *Engine) probe(ctx context.Context, t Target) (results []Result) {
 		t.URL, t.URLs = url, nil
 		r := e.requestThroughExits(ctx, t)
 		results = append(results, r)
-		if r.OK || !dependsOnURL(r.Party) || ctx.Err() != nil {
+		hangs, _ := e.overdue.count(probedOf(t))
+		if r.OK || !dependsOnURL(r.Party) && !hangs || ctx.Err() != nil {
 			break
 		}
 	}
