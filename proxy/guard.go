@@ -12,7 +12,7 @@ import (
 type guardedSecrets struct{ inner Secrets }
 
 func (s guardedSecrets) Get(ctx context.Context, namespace, name string) (Secret, error) {
-	return stuck.Read(ctx, stuck.FromContext(ctx), "Secrets.Get", func(ctx context.Context) (_ Secret, err error) {
+	return stuck.Read(stuck.About(ctx, namespace+"/"+name), stuck.FromContext(ctx), "Secrets.Get", func(ctx context.Context) (_ Secret, err error) {
 		defer panics.FromContext(ctx).Recover(panics.ProxyStore, "Secrets.Get", &err)
 		return s.inner.Get(ctx, namespace, name)
 	})

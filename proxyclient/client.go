@@ -21,6 +21,7 @@ import (
 	"log/slog"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/lease"
@@ -72,6 +73,7 @@ func New(ctx context.Context, c Config) (*Client, error) {
 	}
 	s, err := service.Start(ctx, service.Config{
 		Documents: c.documents(), Metrics: c.Metrics, Lease: lease.Config{Targets: c.Rules}, Health: health.Config{Prober: c.prober()}, Logger: c.Logger,
+		ShutdownTimeout: 20 * time.Second, // with the 5 s of the transport, Close takes less than 30 s
 	})
 	if err != nil {
 		return nil, fmt.Errorf("proxyclient: %w", err)

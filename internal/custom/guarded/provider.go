@@ -88,7 +88,7 @@ func (p required) Create(ctx context.Context, r provider.Request) (provider.Inst
 }
 
 func (p required) Get(ctx context.Context, ref provider.Ref) (provider.Instance, error) {
-	return callProvider(ctx, p.guards, stuck.Read, "Get", func(ctx context.Context) (provider.Instance, error) { return p.Provider.Get(ctx, ref) })
+	return callProvider(stuck.About(ctx, ref.ID), p.guards, stuck.Read, "Get", func(ctx context.Context) (provider.Instance, error) { return p.Provider.Get(ctx, ref) })
 }
 
 func (p required) Delete(ctx context.Context, ref provider.Ref) error {

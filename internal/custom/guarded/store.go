@@ -58,7 +58,7 @@ func callStore[T any](ctx context.Context, s store, through watcherOf[T], method
 }
 
 func (s store) Get(ctx context.Context, k proxy.Key) (*proxy.Proxy, error) {
-	p, err := callStore(ctx, s, stuck.Read, "Get", func(ctx context.Context) (*proxy.Proxy, error) { return s.inner.Get(ctx, k) })
+	p, err := callStore(stuck.About(ctx, k.String()), s, stuck.Read, "Get", func(ctx context.Context) (*proxy.Proxy, error) { return s.inner.Get(ctx, k) })
 	return present("Get", p, err)
 }
 
@@ -70,8 +70,16 @@ func (s store) List(ctx context.Context) ([]*proxy.Proxy, error) {
 	return all, err
 }
 
+// Live takes a nil map for an empty store only if List agrees, because garbage collection would delete every instance.
 func (s store) Live(ctx context.Context) (map[string]proxy.Held, error) {
-	return callStore(ctx, s, stuck.Read, "Live", s.inner.Live)
+	live, err := callStore(ctx, s, stuck.Read, "Live", s.inner.Live)
+	if live != nil || err != nil {
+		return live, err
+	}
+	if all, err := s.List(ctx); err != nil || len(all) > 0 {
+		return nil, errors.Join(errors.New("the proxy store has returned neither records nor an error from Live"), err)
+	}
+	return map[string]proxy.Held{}, nil
 }
 
 func (s store) Watch(ctx context.Context, fn func(proxy.Key)) (err error) {
@@ -94,7 +102,7 @@ func (s store) UpdateStatus(ctx context.Context, p *proxy.Proxy) (*proxy.Proxy, 
 }
 
 func (s store) Inputs(ctx context.Context, p *proxy.Proxy) (proxy.Inputs, error) {
-	return callStore(ctx, s, stuck.Read, "Inputs", func(ctx context.Context) (proxy.Inputs, error) { return s.inner.Inputs(ctx, p) })
+	return callStore(stuck.About(ctx, p.Key.String()), s, stuck.Read, "Inputs", func(ctx context.Context) (proxy.Inputs, error) { return s.inner.Inputs(ctx, p) })
 }
 
 type declarer struct {

@@ -49,6 +49,7 @@ type empty struct{ pool.Members }
 
 func (empty) Get(context.Context, proxy.Key) (*proxy.Proxy, error)             { return nil, nil }
 func (empty) List(context.Context) ([]*proxy.Proxy, error)                     { return []*proxy.Proxy{{}, nil}, nil }
+func (empty) Live(context.Context) (map[string]proxy.Held, error)              { return nil, nil }
 func (empty) UpdateMeta(context.Context, *proxy.Proxy) (*proxy.Proxy, error)   { return nil, nil }
 func (empty) UpdateStatus(context.Context, *proxy.Proxy) (*proxy.Proxy, error) { return nil, nil }
 func (empty) Put(context.Context, proxy.Key, proxy.Declaration, string) (*proxy.Proxy, error) {
@@ -60,6 +61,7 @@ func TestNilRecordIsAnErrorThatNamesTheMethod(t *testing.T) {
 	errs := map[string]error{}
 	_, errs["Get"] = s.Get(ctx, proxy.Key{})
 	_, errs["List"] = s.List(ctx)
+	_, errs["Live"] = s.Live(ctx)
 	_, errs["UpdateMeta"] = s.UpdateMeta(ctx, &proxy.Proxy{})
 	_, errs["UpdateStatus"] = s.UpdateStatus(ctx, &proxy.Proxy{})
 	_, errs["Put"] = s.Put(ctx, proxy.Key{}, proxy.Declaration{}, "")

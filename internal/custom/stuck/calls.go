@@ -15,6 +15,8 @@ const (
 	grace = 5 * time.Second
 	// maxOverdue is how many reads of one name may be overdue before further ones fail without a call.
 	maxOverdue = 256
+	// maxOverdueAbout is the same for one subject, so that the retries for one record cannot use up maxOverdue.
+	maxOverdueAbout = 4
 )
 
 // Calls holds the calls in progress, each under a name such as "Create of provider x". It is safe for concurrent use. A nil Calls
@@ -25,10 +27,13 @@ type Calls struct {
 	mu      sync.Mutex
 	running map[*call]bool
 	overdue map[string]int // has a key for each name that was logged
+	about   map[topic]int  // counts the overdue calls that have a subject
 }
 
+type topic struct{ name, subject string }
+
 type call struct {
-	name    string
+	topic
 	ended   <-chan struct{} // of its context, or nil
 	done    chan struct{}   // closed when it has returned
 	overdue chan struct{}   // closed when it is overdue, if it is watched
@@ -36,12 +41,13 @@ type call struct {
 
 // NewCalls returns an empty set of calls.
 func NewCalls(log *slog.Logger) *Calls {
-	return &Calls{log: log, running: map[*call]bool{}, overdue: map[string]int{}}
+	return &Calls{log: log, running: map[*call]bool{}, overdue: map[string]int{}, about: map[topic]int{}}
 }
 
 type (
 	callsKey struct{}
 	awaitKey struct{}
+	aboutKey struct{}
 	// insideKey marks the context of a watched call. A service and its fleet both wrap a part, and only the outer wrapper acts.
 	insideKey struct{ name string }
 )
@@ -60,13 +66,23 @@ func FromContext(ctx context.Context) *Calls {
 // Await returns a context in which [Read] waits as [Write] does, for a caller that abandons and bounds its calls itself.
 func Await(ctx context.Context) context.Context { return context.WithValue(ctx, awaitKey{}, true) }
 
+// About returns a context that names the record or instance which a [Read] is about.
+func About(ctx context.Context, subject string) context.Context {
+	return context.WithValue(ctx, aboutKey{}, subject)
+}
+
+func topicOf(ctx context.Context, name string) topic {
+	subject, _ := ctx.Value(aboutKey{}).(string)
+	return topic{name, subject}
+}
+
 // Track holds a call until done is called, so that [Calls.Run] can name it. It suits calls that may take a while to stop, and those
 // that get no context.
 func (c *Calls) Track(ctx context.Context, name string) (done func()) {
 	if c == nil {
 		return func() {}
 	}
-	k := c.begin(ctx.Done(), name)
+	k := c.begin(ctx.Done(), topic{name: name})
 	return func() { c.end(k) }
 }
 
@@ -86,8 +102,8 @@ func Read[T any](ctx context.Context, c *Calls, name string, do func(context.Con
 	if c == nil || ctx.Value(insideKey{name}) != nil || ctx.Value(awaitKey{}) != nil {
 		return Write(ctx, c, name, do)
 	}
-	if c.countOverdue(name) >= maxOverdue {
-		return none, fmt.Errorf("%s is not called, because %d earlier calls have not returned", name, maxOverdue)
+	if all, same := c.countOverdue(topicOf(ctx, name)); all >= maxOverdue || same >= maxOverdueAbout {
+		return none, fmt.Errorf("%s is not called, because %d earlier calls have not returned", name, all)
 	}
 	var result T
 	err := fmt.Errorf("%s has ended its goroutine", name)
@@ -107,10 +123,10 @@ func Read[T any](ctx context.Context, c *Calls, name string, do func(context.Con
 // Notify calls do, which has no context and no result, and waits for the grace period at most. While a call of that name is
 // overdue, it drops further ones.
 func (c *Calls) Notify(name string, do func()) {
-	if c.countOverdue(name) > 0 {
+	if all, _ := c.countOverdue(topic{name: name}); all > 0 {
 		return
 	}
-	k := c.begin(nil, name)
+	k := c.begin(nil, topic{name: name})
 	go func() {
 		defer c.end(k)
 		do()
@@ -124,8 +140,8 @@ func (c *Calls) Notify(name string, do func()) {
 	}
 }
 
-func (c *Calls) begin(ended <-chan struct{}, name string) *call {
-	k := &call{name: name, ended: ended, done: make(chan struct{}), overdue: make(chan struct{})}
+func (c *Calls) begin(ended <-chan struct{}, t topic) *call {
+	k := &call{topic: t, ended: ended, done: make(chan struct{}), overdue: make(chan struct{})}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.running[k] = true
@@ -137,14 +153,14 @@ func (c *Calls) end(k *call) {
 	defer c.mu.Unlock()
 	delete(c.running, k)
 	if closed(k.overdue) {
-		c.overdue[k.name]--
+		c.count(k.topic, -1)
 	}
 	close(k.done)
 }
 
 // watch begins a call that becomes overdue if it outlasts its context by the grace period.
 func (c *Calls) watch(ctx context.Context, name string) (k *call, done func()) {
-	k = c.begin(ctx.Done(), name)
+	k = c.begin(ctx.Done(), topicOf(ctx, name))
 	stop := context.AfterFunc(ctx, func() {
 		select {
 		case <-k.done:
@@ -168,15 +184,25 @@ func (c *Calls) markOverdue(k *call) (first bool) {
 		return false
 	}
 	_, known := c.overdue[k.name]
-	c.overdue[k.name]++
+	c.count(k.topic, 1)
 	close(k.overdue)
 	return !known
 }
 
-func (c *Calls) countOverdue(name string) int {
+// count changes the number of overdue calls. The caller holds the lock.
+func (c *Calls) count(t topic, by int) {
+	c.overdue[t.name] += by
+	c.about[t] += by
+	if t.subject == "" || c.about[t] == 0 {
+		delete(c.about, t)
+	}
+}
+
+// countOverdue returns the number of overdue calls with the name of t, and of those that also have its subject.
+func (c *Calls) countOverdue(t topic) (all, same int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.overdue[name]
+	return c.overdue[t.name], c.about[t]
 }
 
 func closed(c <-chan struct{}) bool {

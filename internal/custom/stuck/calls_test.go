@@ -40,3 +40,23 @@ func TestOverdueReadsAreBounded(t *testing.T) {
 		}
 	})
 }
+
+func TestOneStuckSubjectLeavesTheOthersReadable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := NewCalls(slog.New(slog.DiscardHandler))
+		read := func(subject string, until <-chan struct{}) error {
+			ctx, cancel := context.WithTimeout(About(t.Context(), subject), time.Second)
+			defer cancel()
+			_, err := Read(ctx, c, "Get", func(context.Context) (struct{}, error) { return <-until, nil })
+			return err
+		}
+		for range 2 * maxOverdue {
+			_ = read("a", t.Context().Done())
+		}
+		now := make(chan struct{})
+		close(now)
+		if err := read("b", now); err != nil {
+			t.Error(err)
+		}
+	})
+}

@@ -26,6 +26,13 @@ func (c *Calls) Run(ctx context.Context, timeout time.Duration, run func()) erro
 	<-ctx.Done()
 	limit := time.NewTimer(timeout)
 	defer limit.Stop()
+	// The program may have a timeout of its own, and then never sees the error.
+	warning := time.AfterFunc(timeout/2, func() {
+		if names := c.lateNames(); names != "" {
+			c.log.Warn("the shutdown waits for calls that have not returned", "calls", names)
+		}
+	})
+	defer warning.Stop()
 	waitFor := func(done <-chan struct{}) bool {
 		select {
 		case <-done:
@@ -41,12 +48,16 @@ func (c *Calls) Run(ctx context.Context, timeout time.Duration, run func()) erro
 	if ok {
 		return nil
 	}
+	return fmt.Errorf("%w within %v: %s", ErrAbandoned, timeout, c.lateNames())
+}
+
+func (c *Calls) lateNames() string {
 	var names []string
 	for _, k := range c.late() {
 		names = append(names, k.name)
 	}
 	slices.Sort(names)
-	return fmt.Errorf("%w within %v: %s", ErrAbandoned, timeout, strings.Join(slices.Compact(names), ", "))
+	return strings.Join(slices.Compact(names), ", ")
 }
 
 // late returns the calls whose context has ended, or never will.
