@@ -13,6 +13,7 @@ import (
 
 	"github.com/proxyfleet/fleet/gateway/internal/socks5"
 	"github.com/proxyfleet/fleet/internal/concurrent/workers"
+	"github.com/proxyfleet/fleet/internal/custom/stuck"
 	"github.com/proxyfleet/fleet/internal/network/destination"
 	"github.com/proxyfleet/fleet/internal/network/forward"
 	"github.com/proxyfleet/fleet/internal/pause"
@@ -93,6 +94,8 @@ func New(c Config) (*Gateway, error) {
 
 // Run serves until ctx ends or a listener is closed. It then closes the listeners, lets clients finish for [Config.Drain], closes
 // their connections and releases all leases. It may be called once.
+//
+// If a call of the store or of another part of the [Config] holds it up for 25 seconds more, Run abandons that and returns an error.
 func (g *Gateway) Run(ctx context.Context) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -112,12 +115,22 @@ func (g *Gateway) Run(ctx context.Context) error {
 	for _, p := range g.cfg.Ports {
 		_ = p.Listener.Close()
 	}
-	accepting.Wait()
-	g.workers.Close()
-	g.drain()
-	stopRouting()
-	running.Wait()
-	return errors.Join(failures...)
+	defer stopRouting()
+	stopped := make(chan struct{})
+	go func() {
+		defer close(stopped)
+		accepting.Wait()
+		g.workers.Close()
+		g.drain()
+		stopRouting()
+		running.Wait()
+	}()
+	select {
+	case <-stopped:
+		return errors.Join(failures...)
+	case <-time.After(max(g.cfg.Drain, g.cfg.Drain+stuck.DefaultTimeout)): // the sum may overflow
+		return fmt.Errorf("gateway: %w: a call of the lease store, the recorder or another part of the Config has not returned", stuck.ErrAbandoned)
+	}
 }
 
 func (g *Gateway) drain() {
