@@ -52,7 +52,7 @@ overlay() {
 	done
 	(cd "$work/$1" && sed -i.orig "s,\"$module/internal/,&released/," $programs $helpers)
 	# Like an unkeyed literal, a conversion between two struct types breaks on any added field. One internal package of 0.6.0 and 0.7.0 has one.
-	(cd "$work/$1" && sed -i.orig 's/lease.Report(\*n.Report)/lease.Report{}/' $helpers)
+	(cd "$work/$1" && sed -i.orig 's/lease.Report(\*n.Report)/lease.Report{}/; s/(\*report)(n.Report)/new(report)/' $helpers)
 	echo '{"Replace": {'
 	for file in "${!overlay[@]}"; do
 		printf '"%s": "%s"\n' "$PWD/$file" "${overlay[$file]}"

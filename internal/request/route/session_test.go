@@ -378,7 +378,7 @@ func TestAnotherProcessGetsTheProxyOfASession(t *testing.T) {
 func TestSessionsLeaveAllProxiesWhoseBlockPagesAreReported(t *testing.T) {
 	run(t, false, func(f *rig) {
 		const blocked = "abc"
-		for _, name := range strings.Split("abcdefgh", "") {
+		for name := range strings.SplitSeq("abcdefgh", "") {
 			f.working(name)
 		}
 		reports := 0
@@ -403,7 +403,7 @@ func TestSessionsLeaveAllProxiesWhoseBlockPagesAreReported(t *testing.T) {
 func TestReportsThroughAllProxiesLeaveTheSessionOne(t *testing.T) {
 	for _, names := range []string{"a", "ab"} {
 		run(t, false, func(f *rig) {
-			for _, name := range strings.Split(names, "") {
+			for name := range strings.SplitSeq(names, "") {
 				f.working(name)
 			}
 			f.store.Set(lease.Candidate{Key: "default/dead", Endpoint: lease.Endpoint{Namespace: "default", Name: "dead"}, MaxLeases: 1})
