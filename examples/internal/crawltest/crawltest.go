@@ -68,7 +68,7 @@ func (r *Trial) declare(made ...string) string {
 	addresses := r.world.Address(1) + "-" + r.world.Address(20)
 	documents := []string{fmt.Sprintf(`apiVersion: crawl.example.com/v1alpha1
 kind: FleetConfiguration
-healthCheck: {url: %q, interval: 1s, timeout: 5s, failureThreshold: 8} # a crawler finds a killed proxy before the probes do
+healthCheck: {url: %q, interval: 1s, timeout: 5s, failureThreshold: 60} # a crawler finds a killed proxy before the probes do
 targets:
 - {name: "*", blockedText: "Are you human?"}
 providers:
