@@ -115,7 +115,6 @@ func (g *Gateway) Run(ctx context.Context) error {
 	for _, p := range g.cfg.Ports {
 		_ = p.Listener.Close()
 	}
-	defer stopRouting()
 	stopped := make(chan struct{})
 	go func() {
 		defer close(stopped)
