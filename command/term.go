@@ -84,7 +84,8 @@ func (ts *terms) awaitSuccessor(ctx context.Context) {
 			return
 		}
 	}
-	if ts.failure = ts.endTenure(); ts.failure != nil {
+	ts.failure = ts.endTenure()
+	if ts.failure != nil {
 		ts.resign()
 	}
 	ts.replica.log.Info("this replica has stopped granting leases")
@@ -93,7 +94,8 @@ func (ts *terms) awaitSuccessor(ctx context.Context) {
 // endTenure stops the service, if there is one, and returns its error.
 func (ts *terms) endTenure() error {
 	t := ts.tenure
-	if ts.tenure = nil; t == nil {
+	ts.tenure = nil
+	if t == nil {
 		return nil
 	}
 	t.cancel()

@@ -207,7 +207,8 @@ func (l *lock) send(ctx context.Context, r *rest.Request) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	now.read, now.renewed, now.gap = time.Now(), l.seen.renewed, l.seen.gap
+	now.read = time.Now()
+	now.renewed, now.gap = l.seen.renewed, l.seen.gap
 	if from, to := l.seen.Spec.RenewTime, now.Spec.RenewTime; from != nil && to != nil && to.Sub(from.Time) > l.outage {
 		now.gap.from, now.gap.to = from.Time, to.Time
 	}

@@ -27,7 +27,8 @@ type call struct {
 // Close cancels the work that is in progress and waits for it. No more begins until each caller has called its open.
 func (g *Gate) Close() (open func()) {
 	g.mu.Lock()
-	if g.closers++; g.closers == 1 {
+	g.closers++
+	if g.closers == 1 {
 		g.opened = make(chan struct{})
 	}
 	calls := slices.Collect(maps.Keys(g.calls))
@@ -41,7 +42,8 @@ func (g *Gate) Close() (open func()) {
 	return sync.OnceFunc(func() {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		if g.closers--; g.closers == 0 {
+		g.closers--
+		if g.closers == 0 {
 			close(g.opened)
 		}
 	})
