@@ -202,6 +202,29 @@ func TestBlockPagesAreFoundAndTheirRulesHelp(t *testing.T) {
 	}
 }
 
+func TestFlakyProxiesAreNamedAndNoLimit(t *testing.T) {
+	testenv.Simulation(t)
+	synctest.Test(t, func(t *testing.T) {
+		random := rand.New(rand.NewPCG(3, 4))
+		all, _ := diagnosed{site: siteOf(func(w http.ResponseWriter, _ *http.Request, _, page int) {
+			if random.Float64() < 0.4 {
+				w.Header().Set("X-Squid-Error", "ERR_CONNECT_FAIL 111")
+				w.WriteHeader(http.StatusServiceUnavailable)
+				return
+			}
+			product(w, page)
+		})}.run(t, 2*time.Minute)
+		for i, d := range all {
+			if slices.ContainsFunc(d.Findings, func(f traffic.Finding) bool { return strings.HasPrefix(f.Kind, "limit") }) {
+				t.Errorf("diagnosis %d names a limit: %+v", i, d)
+			}
+		}
+		if f := firstFinding(all[len(all)-1]); f.Kind != "flaky_proxies" || !strings.Contains(f.Evidence, "p0") {
+			t.Errorf("the first finding is %+v", f)
+		}
+	})
+}
+
 // binding returns a site that revokes a cookie when it comes from another address.
 func binding() http.HandlerFunc {
 	homes, logins := map[string]int{}, 0

@@ -56,11 +56,12 @@ func (f *Facts) withRefusals(all []finding) []finding {
 		add(f.tunnels())
 		return all // advice on paces and on more proxies would be wrong
 	}
-	limited, banned := add(f.limit()), add(f.banned())
+	flaky := f.Minute.Denied+f.Minute.Errors < several && add(f.flaky()) // a pace is then its effect, and shows no limit
+	limited, banned := !flaky && add(f.limit()), add(f.banned())
 	if !limited && add(f.outage()) {
 		return all // the waits and the losses are its effects
 	}
-	slowed := limited || add(f.slowdown())
+	slowed := limited || flaky || add(f.slowdown())
 	add(cmp.Or(f.waits(slowed, banned), f.unsent(banned)), f.delays(limited))
 	return f.withLosses(all, slowed || banned)
 }

@@ -29,6 +29,8 @@ type Facts struct {
 	Used, Tunneling int
 	// Banned are the proxies in the long cooldown of a ban. Unreached are the healthy ones that do not get through.
 	Banned, Unreached []Proxy
+	// Flaky are the proxies that have had an answer after a failure in the last minute, by name.
+	Flaky []Proxy
 	// MayRotate reports whether a proxy of the crawl is treated as one address, although that is not known.
 	MayRotate bool
 
@@ -60,6 +62,8 @@ type Tally struct {
 	// The attempts that the request path has seen: refusals, errors of the site, answers that may be block pages, and
 	// late ones.
 	Denied, Errors, Suspected, Late int64
+	// Dropped counts the attempts without an answer whose proxy has since had one.
+	Dropped int64
 	// What the lease store has seen: leases, reports of success and of refusals, and requests that it has finally refused.
 	Grants, Served, Refusals, Refused int64
 	Waited                            time.Duration
@@ -70,7 +74,7 @@ type Tally struct {
 
 func (t Tally) plus(u Tally) Tally {
 	return Tally{
-		t.Plus(u.Counts), t.Denied + u.Denied, t.Errors + u.Errors, t.Suspected + u.Suspected, t.Late + u.Late,
+		t.Plus(u.Counts), t.Denied + u.Denied, t.Errors + u.Errors, t.Suspected + u.Suspected, t.Late + u.Late, t.Dropped + u.Dropped,
 		t.Grants + u.Grants, t.Served + u.Served, t.Refusals + u.Refusals, t.Refused + u.Refused, t.Waited + u.Waited,
 		t.Took + u.Took, t.Timed + u.Timed,
 	}

@@ -24,6 +24,7 @@ func All(j *Journal, store *lease.Memory) []traffic.Diagnosis {
 			j.label(f.Banned)
 			j.label(f.Odd.Blocked)
 			j.label(f.Unreached)
+			j.label(f.Flaky)
 			if f.Suspect.OfProxy {
 				j.label(f.SuspectProxy)
 			}
@@ -63,6 +64,7 @@ func gather(j *Journal, store *lease.Memory) map[string]*Facts {
 	for target, f := range all {
 		f.Healthy, f.Cooling, f.Rule = available.Healthy, available.Healthy-available.Usable(target), rules.Of(target)
 		f.Banned, f.Unreached = slices.DeleteFunc(f.Banned, gone), slices.DeleteFunc(f.Unreached, gone)
+		slices.SortFunc(f.Flaky, func(a, b Proxy) int { return strings.Compare(a.Name, b.Name) })
 		slices.SortFunc(f.Unreached, func(a, b Proxy) int { return cmp.Or(a.Since.Compare(b.Since), strings.Compare(a.Name, b.Name)) })
 	}
 	return all

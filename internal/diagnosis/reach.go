@@ -9,6 +9,9 @@ import (
 
 const kindTunnels = "tunnels"
 
+// flakyShare is the part of the attempts, one in so many, from which failures that pass are worth a finding.
+const flakyShare = 6
+
 // cutOff reports whether no proxy gets through: several have failed, and none has had an answer since the last of them began to.
 func (f *Facts) cutOff() bool {
 	return len(f.Unreached) >= max(min(several, f.Healthy), 1) && !f.LastAnswer.After(f.Unreached[len(f.Unreached)-1].Since) &&
@@ -42,6 +45,19 @@ func (f *Facts) unreached() finding {
 				"Pass a private CA with --gateway-site-ca-file.")
 	}
 	return one
+}
+
+// flaky finds proxies that fail many attempts, and serve others. At a site that drops connections at its limit, the pace soon makes that rare.
+func (f *Facts) flaky() finding {
+	m := f.Minute
+	attempts := m.Dropped + m.answered() + m.Denied + m.Errors
+	if m.Dropped < 2*several || flakyShare*m.Dropped < attempts || len(f.Flaky) == 0 {
+		return finding{}
+	}
+	return found(traffic.Slowed, "flaky_proxies",
+		fmt.Sprintf("Connections to %s fail intermittently through %d of %s", f.site(), len(f.Flaky), count(max(len(f.Flaky), f.Healthy), "proxy", "proxies")),
+		fmt.Sprintf("In the last minute, %d of %d attempts got no answer, through %s.", m.Dropped, attempts, names(f.Flaky)),
+		"The fleet retries these requests, and keeps a slower pace only if that makes the failures rarer. Replace the proxies if this persists.")
 }
 
 // tunnels finds a crawl whose results the gateway cannot see.

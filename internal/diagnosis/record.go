@@ -60,7 +60,8 @@ type record struct {
 // pair is the recent past of a proxy at the target.
 type pair struct {
 	used, tunneled time.Time
-	inTunnel       bool // its latest success was
+	recovered      time.Time // its latest answer after a failure
+	inTunnel       bool      // its latest success was
 	reached        bool
 	mayRotate      bool // see Facts.MayRotate
 	erring         bool // its latest failure was an error of the site, which it has thus reached
@@ -112,6 +113,10 @@ func (r *record) pair(proxy string, now time.Time) *pair {
 
 // answered notes that the site has answered through a proxy, with whatever status.
 func (r *record) answered(p *pair, now time.Time) {
+	if p.failures > 0 && now.Sub(p.since) <= time.Minute {
+		r.current().Dropped += p.failures
+		p.recovered = now
+	}
 	r.lastAnswer, p.reached, p.failures = now, true, 0
 }
 
@@ -273,6 +278,9 @@ func (r *record) addProxies(f *Facts) {
 		}
 		if f.Now.Sub(p.tunneled) <= time.Minute {
 			f.Tunneling++
+		}
+		if f.Now.Sub(p.recovered) <= time.Minute {
+			f.Flaky = append(f.Flaky, Proxy{Name: name})
 		}
 		f.MayRotate = f.MayRotate || p.mayRotate
 		lasting := p.failures >= several && p.outdone || p.failures > 0 && p.until.Sub(r.lastAnswer) >= silence
