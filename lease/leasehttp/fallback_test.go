@@ -3,6 +3,7 @@ package leasehttp_test
 import (
 	"encoding/base64"
 	"fmt"
+	"maps"
 	"net/http"
 	"strings"
 	"sync"
@@ -23,6 +24,7 @@ type twoLevels struct {
 	t       *testing.T
 	rt      http.RoundTripper
 	workers int
+	header  http.Header // of each answer
 	status  atomic.Pointer[func(proxy, path string) int]
 	urls    atomic.Int64
 	asked   atomic.Int64 // requests through the fallback proxy
@@ -56,6 +58,7 @@ func (c *twoLevels) serve(w http.ResponseWriter, r *http.Request) {
 		c.asked.Add(1)
 	}
 	time.Sleep(500 * time.Millisecond)
+	maps.Copy(w.Header(), c.header)
 	w.WriteHeader((*c.status.Load())(proxy, r.URL.Path))
 }
 
@@ -142,6 +145,35 @@ func TestRateLimitNeverReachesFallback(t *testing.T) {
 	}
 }
 
+func TestEndless429MovesToFallback(t *testing.T) {
+	testenv.Simulation(t)
+	for name, test := range map[string]struct {
+		header http.Header
+		before time.Duration // for which the site serves all
+		moves  bool
+	}{
+		"bare":                 {moves: true},
+		"untested Retry-After": {header: http.Header{"Retry-After": {"3600"}}, moves: true},
+		"binding Retry-After":  {header: http.Header{"Retry-After": {"20"}}},
+		"spent quota":          {header: http.Header{"X-Ratelimit-Limit": {"10"}, "X-Ratelimit-Remaining": {"0"}, "X-Ratelimit-Reset": {"900"}}},
+		"site that has served": {before: 5 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			eachCrawl(t, func(t *testing.T, c *twoLevels) {
+				c.crawl(test.before, refusing(0, noAddress))
+				c.header = test.header
+				pages, _, asked := c.crawl(2*time.Minute, refusing(http.StatusTooManyRequests, cheapAddresses))
+				if test.moves && pages < int64(c.workers)*100 {
+					t.Error("the crawl does not go on through the fallback proxy")
+				}
+				if !test.moves && asked > 0 {
+					t.Error("a rate limit has reached the fallback proxy")
+				}
+			})
+		})
+	}
+}
+
 func TestFallbackIsSpared(t *testing.T) {
 	testenv.LongSimulation(t)
 	everyAddress := func(string, string) bool { return true }
@@ -151,7 +183,7 @@ func TestFallbackIsSpared(t *testing.T) {
 	}{
 		"private pages":             {refusing(http.StatusForbidden, func(_, path string) bool { return strings.HasSuffix(path, "7") }), 3},
 		"client refused everywhere": {refusing(http.StatusForbidden, everyAddress), 3},
-		"rate limit":                {refusing(http.StatusTooManyRequests, cheapAddresses), 0},
+		"429 for everybody":         {refusing(http.StatusTooManyRequests, everyAddress), 3},
 		"failing site":              {refusing(http.StatusInternalServerError, everyAddress), 0},
 		"three addresses banned":    {refusing(http.StatusForbidden, func(proxy, _ string) bool { return proxy <= "c" }), 0},
 	} {
