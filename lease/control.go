@@ -262,3 +262,10 @@ func (m *Memory) endCaution(target, part string) {
 	now := m.advance()
 	m.throttle.endCaution(partKey(target, part), now)
 }
+
+func (m *Memory) unlearn(target, part string) {
+	m.mu.Lock()
+	defer m.unlock()
+	now := m.advance()
+	m.throttle.unlearn(partKey(target, part), now)
+}

@@ -323,6 +323,11 @@ func (t *throttle) hasten(target targetKey, gap time.Duration) { t.paces.Hasten(
 // endCaution lets the addresses of a part speed up, because it has shown that it does not ban for refusals.
 func (t *throttle) endCaution(part targetKey, now time.Time) { t.paces.Tolerate(part.String(), now) }
 
+// unlearn undoes the pace of a part, because flaky proxies have caused it.
+func (t *throttle) unlearn(part targetKey, now time.Time) {
+	t.paces.Unlearn(part.String(), now)
+}
+
 // reach returns the text by which the history knows the requests that the pace of a part is for.
 func (t *throttle) reach(part targetKey) string { return t.paces.Reach(part.String()) }
 

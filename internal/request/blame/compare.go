@@ -80,9 +80,10 @@ func (s *site) servesMostSince(first *refusal) bool {
 }
 
 // isOverrun reports whether the site has long refused more attempts than chance explains, and no pace was tried yet. The refusals of a limit on
-// concurrent requests are too even to form a cluster. TestSteadyRefusalsGetOneSlowdown fails without it.
+// concurrent requests are too even to form a cluster. Refusals that are not cleared count on neither side, because an overload loses their
+// URLs. TestSteadyRefusalsGetOneSlowdown and the crawl TestStalls/overrun-1x8 fail without it.
 func (s *site) isOverrun() bool {
-	return s.confirmed == 0 && s.forgotten > 0 && 10*s.cleared > overrunTenths*s.attempts
+	return s.confirmed == 0 && s.forgotten > 0 && 10*s.cleared > overrunTenths*(s.cleared+s.pageCount)
 }
 
 // hasDoubled reports whether the share of refusals at a pace is twice the lowest since the last confirmation. A pace that shortens may raise it

@@ -26,6 +26,8 @@ type Config struct {
 	SaveReach func(target, part, text string)
 	// EndCaution is called likewise once a part has shown that it does not ban, if refusals were reported for fear of that. It may be nil.
 	EndCaution func(target, part string)
+	// Unlearn is called likewise once flaky proxies explain the unanswered attempts that were reported. It may be nil.
+	Unlearn func(target, part string)
 	// Logger receives panics. It may be nil.
 	Logger *slog.Logger
 }

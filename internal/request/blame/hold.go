@@ -26,7 +26,7 @@ type hold struct {
 	host     digest    // or 0 for all
 	first    int       // the number of its first refusal at the site
 	since    int       // the number of the last attempt at the site before it
-	began    time.Time // the time of its first refusal
+	began    time.Time // the time of its first refusal, if that is recent
 	started  time.Time // since when it keeps requests back
 	next     time.Time // when a request may pass
 	asked    time.Time // until when the site has asked the caller to wait
@@ -93,8 +93,8 @@ func (h *subject) dropAbandoned(host digest, now time.Time) {
 // suspected returns the refusals of a hold.
 func (h *subject) suspected() []*refusal { return h.since(h.hold.first-1, ofSite) }
 
-// returned returns the refusal of a URL that the client has got in the test of a hold, or nil. The client's retries should not keep its worker
-// either, and show nothing new. h may be nil.
+// returned returns the refusal of a URL that the client has got in the test of a hold, or that bars its session, or nil. The client's retries
+// should not keep its worker either, and show nothing new. h may be nil.
 func (h *subject) returned(url digest) *refusal {
 	if h == nil {
 		return nil

@@ -28,7 +28,8 @@ func (v *Visit) beginHoldIfDue(now time.Time) {
 		return
 	}
 	first := refusals[0]
-	h := &hold{host: first.host, first: first.number[ofSite], since: s.attempts, began: first.at, started: now, next: now.Add(firstHold)}
+	age := min(now.Sub(first.at), checkTime) // a cluster may reach far back, with pages in between
+	h := &hold{host: first.host, first: first.number[ofSite], since: s.attempts, began: now.Add(-age), started: now, next: now.Add(firstHold)}
 	if slices.ContainsFunc(refusals, func(r *refusal) bool { return r.host != first.host }) {
 		h.host = 0
 	}

@@ -24,6 +24,7 @@ type site struct {
 	reopened   int           // the value of attempts when a page has last ended its hold
 	asked      time.Duration // the longest Retry-After of late that was not that of a URL
 	cleared    int           // the refusals whose URL it has served later
+	pageCount  int           // all its pages
 	waitHelped bool          // it has served a URL long after refusing it
 	badURLs    bool          // a refusal is blamed on its URL, and no page has shown that to be wrong
 
@@ -41,6 +42,7 @@ type site struct {
 	assets           joinedAssets
 	canary           canary
 	caution          caution
+	drops            limit.Drops
 	usual            usual
 	debts            debts
 	blockPageProxies blockPageProxies
@@ -50,6 +52,7 @@ type site struct {
 type address struct {
 	tally
 	reported   bool          // a refusal was confirmed, and no later attempt was served
+	dropped    bool          // its latest attempt has ended without an answer
 	usual      time.Duration // 0 while unknown
 	blockPages int           // suspected ones in a row
 }
@@ -166,7 +169,7 @@ func (s *site) confirmAll(cluster []*refusal) []Refusal {
 			r.previous = cluster[i-1].number[ofSite]
 		}
 	}
-	if len(cluster) > 0 {
+	if len(cluster) > 0 && (s.unprovenFrom == 0 || s.served > s.confirmed) { // two without a page between them are one slowdown
 		s.unprovenFrom = cluster[0].number[ofSite]
 	}
 	s.settled = s.attempts

@@ -36,7 +36,12 @@ func (s *blockPageProxies) note(proxy string, a *address, suspected bool, now ti
 		s.until = map[string]time.Time{}
 	}
 	a.blockPages++
-	if a.blockPages > 1 && now.Sub(s.good) < suspectTime && len(s.until) < 2*maxSuspects {
+	if s.doubts(a, now) && len(s.until) < 2*maxSuspects {
 		s.until[proxy] = now.Add(suspectTime)
 	}
+}
+
+// doubts reports whether the next page of an address is likely to be a block page too.
+func (s *blockPageProxies) doubts(a *address, now time.Time) bool {
+	return a.blockPages > 1 && now.Sub(s.good) < suspectTime
 }

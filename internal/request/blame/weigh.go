@@ -64,6 +64,9 @@ func (v *Visit) Weigh(a Answer) Verdict {
 	defer v.unlock()
 	v.underWay = max(v.underWay-1, 0) // an answer may be weighed again
 	v.who.quota.ended = max(v.who.quota.ended, a.Number[ofCaller])
+	if !a.Rotating {
+		a.Shed = v.followsLoad(a, now)
+	}
 	switch {
 	case a.Kind.Succeeded():
 		confirmed := v.adjustReach(a, v.notePage(a, now), now)
@@ -88,6 +91,21 @@ func (v *Visit) Weigh(a Answer) Verdict {
 	verdict.Confirmed = v.adjustReach(a, verdict.Confirmed, now)
 	verdict.Compared = v.decides(a, now)
 	return verdict
+}
+
+// followsLoad reports whether a failure may be the site's way to shed load. If the proxies turn out to be the cause, it has the pace undone.
+func (v *Visit) followsLoad(a Answer, now time.Time) bool {
+	const slowedAfter = 3 // refusals of an address, by when a real limit has slowed it enough
+	s, at, dropped := v.site, v.address(a.Proxy, now), a.Shed && a.Kind == classify.Unanswered
+	shown := s.drops.Note(dropped, at.dropped, len(at.refusals) >= slowedAfter && a.Pacing.Interval > s.initialInterval)
+	at.dropped = dropped
+	if shown { // a later limit must not pass for the same chance
+		s.refusals = slices.DeleteFunc(s.refusals, func(r *refusal) bool { return r.Kind == classify.Unanswered })
+	}
+	if shown && s.initialInterval == 0 && v.h.config.Unlearn != nil {
+		v.h.config.Unlearn(v.targetName, s.part)
+	}
+	return a.Shed && (!dropped || !s.drops.Flaky())
 }
 
 // decides reports whether the comparisons decide on a refusal. [Judge] finds the proxies that never get through, and reports a refusal without
@@ -118,7 +136,10 @@ func (v *Visit) notePage(a Answer, now time.Time) []Refusal {
 		v.reviewCanary(nil, now)
 		return nil
 	}
-	cleared := s.clear(v.url)
+	var cleared []*refusal
+	if !s.blockPageProxies.doubts(at, now) { // a block page says nothing about its URL
+		cleared = s.clear(v.url)
+	}
 	s.waitHelped = s.waitHelped || (len(cleared) > 0 && now.Sub(cleared[0].at) > minPause)
 	v.reviewCanary(cleared, now)
 	confirmed := v.addRetryAfter(cleared, now)
@@ -157,6 +178,7 @@ func (v *Visit) countPage(at *address, n Number) {
 	if n[ofAddress] > at.settled { // the address is served again after its backoff
 		at.reported = false
 	}
+	s.pageCount++
 	s.served = max(s.served, n[ofSite])
 	at.served = max(at.served, n[ofAddress])
 	c.served, c.servedBy = max(c.served, n[ofCaller]), at
@@ -176,6 +198,9 @@ func (v *Visit) addRefusal(a Answer, now time.Time) *refusal {
 	r.Part = s.part
 	r.Inferred = v.isInferred(a)
 	r.keepsSession = v.keepsSession(r)
+	if v.Session && r.Inferred && a.isTooMany() { // the bar outlasts any hold, and a session does not move for one URL
+		r.retries = maxRetries
+	}
 	s.noteRepeats(r)
 	r.despiteCanary = r.repeated && s.canary.contradicts(now)
 	s.interval = a.Pacing.Interval
@@ -214,7 +239,7 @@ func (v *Visit) noteRefusal(r *refusal, a Answer, now time.Time) (verdict Verdic
 	}
 	excused := now.Before(s.excused) || now.Before(v.who.excused)
 	verdict.Confirmed = v.confirmOrCompare(r, a, excused)
-	if v.h.hosts.get(v.host^v.target.id, now) && !excused && !v.needsFallback(a) {
+	if v.h.hosts.get(v.host^v.target.id, now) && !excused && !v.needsFallback(a, r) {
 		v.beginHoldIfDue(now)
 	}
 	h, _ := v.holding()
@@ -251,8 +276,9 @@ func (v *Visit) isStated(r *refusal) bool {
 
 // needsFallback reports whether a hold would keep a request from a fallback proxy, which it gets once several addresses have failed it. Some
 // sites block all regular proxies.
-func (v *Visit) needsFallback(a Answer) bool {
-	return a.HasFallback && (a.Kind.Denies() || a.Kind == classify.Unanswered) && countAddresses(v.who.series(ofCaller)) > 1
+func (v *Visit) needsFallback(a Answer, r *refusal) bool {
+	blocked := a.Kind.Denies() || a.Kind == classify.Unanswered || (a.isTooMany() && r.NeverServed && !a.Fallback)
+	return a.HasFallback && blocked && countAddresses(v.who.series(ofCaller)) > 1
 }
 
 // Quota notes what a page says about a quota, and returns what the store should be told. A long reset is left out if the request has a key,

@@ -25,6 +25,7 @@ type crawl struct {
 	answers  behaviour
 	think    time.Duration                   // for a usual page; defaults to pageTime
 	closed   span                            // the site refuses connections
+	tunnels  behaviour                       // any answer refuses a new tunnel; if it is set, each carries one request
 	url      func(n int) (host, path string) // defaults to pages of the shop
 	hopeless func(seed, n int) bool          // no request gets this page, so it does not count as lost
 

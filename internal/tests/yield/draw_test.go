@@ -28,7 +28,6 @@ type drawing struct {
 
 	limited    bool // the crawler is too fast for the site
 	unenforced bool // the site states a quota that it does not enforce
-	mayClose   bool // a spent quota or a ban may leave no way to a page for minutes
 }
 
 // draw returns the crawl of a seed. The first behaviour with an answer counts, so the order is that of a real site: its edge,
@@ -480,7 +479,6 @@ func (d *drawing) drawRefusal(l *limit) {
 		d.say("block=%.0fs/%d-strikes", l.block.Seconds(), l.strikes)
 	case l.key == nil && chance("fail2ban", d.seed) < 0.3:
 		*l = l.blocking(5*(1+d.seed%2), 600, resetting)
-		d.mayClose = true
 		d.say("fail2ban/%d-strikes", l.strikes)
 	}
 }
@@ -498,7 +496,6 @@ func (d *drawing) drawDialect(l *limit) {
 // drawLongQuota adds a quota of an hour or a day that is partly spent. The rest suffices for most crawls, and for each job.
 func (d *drawing) drawLongQuota() {
 	l := limit{kind: mocknet.Window, period: among(d, time.Hour, 24*time.Hour), refusal: refuse(among(d, 429, 403))}
-	d.mayClose = true
 	d.say("QUOTA")
 	pages := max(d.speed*d.expected()*d.between(0.5, 3), float64(2*d.job))
 	left := 1 + int(pages)/d.drawKey(&l)

@@ -10,7 +10,7 @@ import (
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
-// longStall is the time without a page that no site of the drawn ones needs, unless its quota is spent or it has banned the addresses.
+// longStall is the time without a page that no site of the drawn ones needs while round-robin goes on.
 const longStall = 2 * time.Minute
 
 // TestFair gives the fleet and its two opponents the same list of pages of each drawn site. Lost pages are queued again, and the time
@@ -35,7 +35,7 @@ func TestFair(t *testing.T) {
 			if isMuchSlower(plain.ours, plain.theirs) {
 				remarks = " MUCH SLOWER"
 			}
-			if plain.ours.stall >= longStall && plain.theirs.stall < longStall/2 && !d.mayClose { // pages that hang stall any crawler
+			if plain.ours.stall >= longStall && plain.theirs.stall < longStall/2 { // pages that hang stall any crawler
 				t.Errorf("the site would serve, but the fleet gets no page for %v", plain.ours.stall.Round(time.Second))
 			}
 			fmt.Fprintf(t.Output(), "list-%d %v/%.1f stall %.0f%s |%s\n", seed, plain, polite.theirs.took.Seconds(), plain.ours.stall.Seconds(), remarks, d.about)

@@ -21,7 +21,12 @@ type goal struct {
 	noBan            bool    // in any run
 	bans             int     // that a known gap allows despite noBan
 	stall            int     // the most seconds without a page; 0 is any time
-	seeds            int     // at least, for a crawl so short that the median of a few is chance
+	seeds            int     // at least, for a crawl whose runs differ so much that the median of a few is chance
+}
+
+func (g goal) overSeeds(n int) goal {
+	g.seeds = n
+	return g
 }
 
 func (g goal) seedCount() int { return max(g.seeds, *seeds) }

@@ -47,7 +47,7 @@ func (rr *roundRobin) send(ctx context.Context, t tunnel, path string, header ht
 		if err == nil && got.broken {
 			return reply{}, errBroken
 		}
-		if err == nil {
+		if err == nil && rr.tunnels == nil {
 			rr.putIdle(t, opened)
 		}
 		if err != errReset || !reused {

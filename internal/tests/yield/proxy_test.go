@@ -88,6 +88,9 @@ func (p *proxyConn) serve(ctx context.Context) bool {
 	if got.header["Date"] == "" {
 		b = append(time.Now().UTC().AppendFormat(append(b, "Date: "...), http.TimeFormat), "\r\n"...)
 	}
+	if p.tunnels != nil {
+		b = append(b, "Connection: close\r\n"...)
+	}
 	for name, value := range got.header {
 		b = fmt.Appendf(b, "%s: %s\r\n", name, value)
 	}

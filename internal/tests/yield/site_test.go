@@ -229,11 +229,25 @@ func (s *site) connect(ctx context.Context, from int) error {
 	case chance("reset", s.seed, from, at) < s.exits[from].resets:
 		s.logf("p%d resets", from)
 		return errReset
-	case chance("reject", s.seed, from, at) < s.exits[from].rejects, s.isCutOff(from) || !s.passFirewall(ctx, from):
+	case chance("reject", s.seed, from, at) < s.exits[from].rejects, s.isCutOff(from) || !s.passFirewall(ctx, from), s.refusesTunnel(from):
 		s.logf("p%d cannot connect", from)
 		return errRefused
 	}
 	return nil
+}
+
+func (s *site) refusesTunnel(from int) bool {
+	if s.tunnels == nil {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.asked[""]++
+	refused := s.tunnels(&request{site: s, from: from, nth: s.asked[""], at: s.now()}) != nil
+	if refused {
+		s.refusals++
+	}
+	return refused
 }
 
 // reply is an answer as the crawler sees it.

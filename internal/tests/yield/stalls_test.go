@@ -25,7 +25,22 @@ func stalls() []named {
 	halved := func(rate float64) behaviour {
 		return perSecond(rate).refusedBy(refuse(429)).blocking(5, 600, resetting).behaviour()
 	}
+	blocked := when(func(r *request) bool { return r.from < 3 }, blockPage())
+	private := badURLs(0.07, 1, challenge(403))
 	return []named{
+		{"overrun-1x8", goal{ratio: floor, polite: true, lost: 0.04, seeds: 9}, crawl{answers: perSecond(2).behaviour(), proxies: 1, length: 120}},
+		{"flaky-tunnels", goal{ratio: 0.9, lost: 1}, crawl{tunnels: atRandom(0.4, 503), proxies: 8, workers: 6, length: 200}},
+		{"limited-tunnels", goal{ratio: floor, polite: true, lost: 0.1}, crawl{tunnels: perSecond(0.5).behaviour(), proxies: 8, workers: 6, length: 300}},
+		{"limited-tunnels-1", goal{ratio: floor, polite: true, lost: 0.1}, crawl{tunnels: perSecond(2).behaviour(), proxies: 1, workers: 8, length: 300}},
+		{"flaky-tunnels-1", goal{ratio: 0.8, lost: 1}, crawl{tunnels: atRandom(0.4, 503), proxies: 1, workers: 4, length: 300}},
+		{"flaky-and-limit", goal{ratio: 0.6, lost: 1}, crawl{tunnels: atRandom(0.4, 503), answers: perSecond(0.4).behaviour(), proxies: 8, length: 300}},
+		{"limited-seldom", goal{ratio: floor, polite: true, lost: 0.1}, crawl{tunnels: perSecond(0.1).behaviour(), proxies: 50, workers: 16, length: 300}},
+		{"limited-together", goal{ratio: floor, polite: true, lost: 0.1}, crawl{tunnels: perSecond(3).with(func(l *limit) { l.key = together }).behaviour(), proxies: 12, length: 300}},
+		{"throttled-login", moving(0.5), badURLs(0.11, 10, refuse(429, "Retry-After", "600")).with(func(c *crawl) {
+			c.answers = firstOf(accounts, c.answers)
+			c.sessions, c.login, c.workers, c.length = true, true, 2, 600
+		})},
+		{"blocked-and-private", goal{ratio: 0.85, lost: 1}, private.with(func(c *crawl) { c.answers, c.workers, c.length = firstOf(blocked, private.answers), 3, 600 })},
 		{"polled-fail2ban", goal{ratio: 2, noBan: true}, crawl{answers: fail2ban(), url: onePage, workers: 4, proxies: 6, length: 300}},
 		{"maintenance", goal{ratio: 0.75}, crawl{answers: during(span{5, 6}, refuse(503, "Retry-After", "600")), proxies: 6, length: 60}},
 		{"throttled-section", moving(0.5), section(15, refuse(429), oneCookie)},

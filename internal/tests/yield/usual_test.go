@@ -64,7 +64,7 @@ func usualSites() []named {
 		{"page200", share(72, ofWindows), challenging(refuse(200), lease.Signs{Text: blockText})},
 		{"cf403", share(72, ofWindows), challenging(challenge(403), lease.Signs{})},
 		{"cf503", share(72, ofWindows), challenging(challenge(503), lease.Signs{})},
-		{"captcha302", share(72, ofWindows), challenging(redirect("/captcha"), lease.Signs{Redirect: "/captcha"})},
+		{"captcha302", share(72, ofWindows).overSeeds(11), challenging(redirect("/captcha"), lease.Signs{Redirect: "/captcha"})},
 		{"bucket-block", share(80, ofBuckets), usualCrawl(perSecond(0.5).refusedBy(refuse(403)).blocking(1, 25, refusing).behaviour())},
 		{"quota", share(90, ofWindows), usualCrawl(tooMany(perWindow(20, 40)))},
 		{"quota-hour", share(100, 360), usualCrawl(tooMany(perWindow(30, 3600))).with(func(c *crawl) { c.enough = 360 })},

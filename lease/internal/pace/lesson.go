@@ -145,6 +145,15 @@ func (t *Table) Tolerate(target string, now time.Time) {
 	s.leavePaces(now)
 }
 
+// Unlearn takes the news that proxies have caused the silence of a target. It undoes the slowdowns, unless the target has refused in other ways.
+//
+// TestStalls/flaky-tunnels of internal/tests/yield fails without this.
+func (t *Table) Unlearn(target string, now time.Time) {
+	if s := t.sites[target]; s != nil && s.isLimiting && s.refusalKinds == (refusalKinds{Silent: s.refusalKinds[Silent]}) {
+		s.unlearn(now)
+	}
+}
+
 // unlearn undoes all slowdowns. A site that bans single addresses, or whose backend fails, refuses as much at a slower pace.
 //
 // TestSlowdownsEndWithTheErrorsOfABackend fails without this.
@@ -163,6 +172,9 @@ func (s *site) unlearn(now time.Time) {
 			a.block.explained = true
 		}
 		s.count(a)
+		if !a.saved.IsZero() {
+			s.save(a, now)
+		}
 	}
 	s.saveFresh(now)
 }

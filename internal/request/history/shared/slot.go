@@ -12,10 +12,11 @@ type Slot struct {
 	Repeat func(target string) string
 	// Sync waits until all changes of the store so far are durable. It is nil unless the store heeds [Slot.Batched].
 	Sync func(context.Context) error
-	// LoadReach, SaveReach and EndCaution are as in blame.Config. They are nil if the paces are in another process.
+	// LoadReach, SaveReach, EndCaution and Unlearn are as in blame.Config. They are nil if the paces are in another process.
 	LoadReach  func(target, part string) string
 	SaveReach  func(target, part, text string)
 	EndCaution func(target, part string)
+	Unlearn    func(target, part string)
 
 	once    sync.Once
 	content any

@@ -1,0 +1,63 @@
+package limit
+
+const (
+	// Proxies are flaky once flakyAfter attempts at a pace have failed, at odds within these bounds. Lower ones pass for chance anyway, and
+	// a pace that is far too quick has higher ones.
+	flakyAfter, minFlakyOdds, maxFlakyOdds = 8, 0.25, 2.5
+	// So many attempts at full speed test that, and odds that differ by loadFactor refute it.
+	flakyTest, loadFactor = 48, 3
+	// outageSeries is more failures in a row than flaky proxies have.
+	outageSeries = 24
+)
+
+// Drops decides whether the attempts without an answer at a site follow the load. A site that drops connections at its limit fails less at a
+// slower pace, and flaky proxies fail as often. The crawls TestStalls/flaky-tunnels and limited-tunnels fail without it.
+type Drops struct {
+	paced, unpaced  Sample
+	flaky           bool
+	series, refuted int
+}
+
+// Flaky reports whether the drops do not follow the load.
+func (d *Drops) Flaky() bool { return d.flaky }
+
+// Note takes an attempt, and reports whether it has shown the proxies to be flaky. afterDrop reports whether the previous attempt of its address
+// was dropped. It is then left out of the samples, so that a block counts once.
+func (d *Drops) Note(dropped, afterDrop, paced bool) (shown bool) {
+	switch {
+	case afterDrop:
+	case d.flaky:
+		d.unpaced = d.unpaced.with(dropped)
+	case paced:
+		d.paced = d.paced.with(dropped)
+	}
+	d.series++
+	if !dropped {
+		d.series = 0
+	}
+	switch odds, tested := d.paced.odds(), d.unpaced.Attempts >= flakyTest; {
+	case !d.flaky:
+		d.flaky = d.paced.Refusals >= flakyAfter<<d.refuted && odds >= minFlakyOdds && odds <= maxFlakyOdds
+		return d.flaky
+	case tested && d.unpaced.odds() > loadFactor*odds:
+		*d = Drops{refuted: d.refuted + 1}
+	case tested && d.unpaced.odds() < minFlakyOdds/loadFactor, d.series > outageSeries:
+		*d = Drops{refuted: d.refuted}
+	}
+	return false
+}
+
+// with returns the sample with a further attempt. It halves a long one, so that old attempts count less.
+func (s Sample) with(refused bool) Sample {
+	if s.Attempts >= memory/2 {
+		s = Sample{s.Refusals / 2, s.Attempts / 2}
+	}
+	s.Attempts++
+	if refused {
+		s.Refusals++
+	}
+	return s
+}
+
+// odds returns the refusals for each other attempt.
+func (s Sample) odds() float64 { return float64(s.Refusals) / float64(max(s.Attempts-s.Refusals, 1)) }
