@@ -56,7 +56,7 @@ func (f *Facts) withRefusals(all []finding) []finding {
 		add(f.tunnels())
 		return all // advice on paces and on more proxies would be wrong
 	}
-	flaky := f.Minute.Denied+f.Minute.Errors < several && add(f.flaky()) // a pace is then its effect, and shows no limit
+	flaky := f.Minute.Denied+f.Minute.Errors < several && !f.quotaHolds() && add(f.flaky()) // a pace is then its effect, and shows no limit
 	limited, banned := !flaky && add(f.limit()), add(f.banned())
 	if !limited && add(f.outage()) {
 		return all // the waits and the losses are its effects

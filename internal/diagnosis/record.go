@@ -18,6 +18,8 @@ const (
 	maxObstacles, obstacleMemory = 9, 10 * time.Second
 	// A proxy does not reach a site if several attempts in a row have failed, or one after no proxy had an answer for silence.
 	silence = 10 * time.Second
+	// outageSeries is more attempts in a row without an answer than flaky proxies explain.
+	outageSeries = 12
 	// troubleMemory is how long a failure counts that is not repeated, and not refuted.
 	troubleMemory = 10 * time.Minute
 )
@@ -39,6 +41,8 @@ type record struct {
 
 	proxies      map[string]*pair
 	lastAnswer   time.Time
+	unanswered   int64     // attempts since then
+	reopened     time.Time // the end of the last outage
 	series       [witnesses]Series
 	number       [witnesses]int // of the series, to count each proxy once
 	scope        scope
@@ -113,7 +117,11 @@ func (r *record) pair(proxy string, now time.Time) *pair {
 
 // answered notes that the site has answered through a proxy, with whatever status.
 func (r *record) answered(p *pair, now time.Time) {
-	if p.failures > 0 && now.Sub(p.since) <= time.Minute {
+	if r.unanswered >= outageSeries {
+		r.reopened = now
+	}
+	r.unanswered = 0
+	if p.failures > 0 && now.Sub(p.since) <= time.Minute && p.since.After(r.reopened) {
 		r.current().Dropped += p.failures
 		p.recovered = now
 	}
@@ -173,6 +181,7 @@ func (r *record) observe(o traffic.Observation, now time.Time) {
 	}
 	if o.Result == traffic.Failed && o.Status == 0 {
 		p.fail(o.Count, r.lastAnswer, now)
+		r.unanswered += o.Count
 		r.scope.unanswered(o.Proxy, now)
 		return
 	}

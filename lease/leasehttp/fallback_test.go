@@ -169,6 +169,11 @@ func TestEndless429MovesToFallback(t *testing.T) {
 				if !test.moves && asked > 0 {
 					t.Error("a rate limit has reached the fallback proxy")
 				}
+				if test.moves && c.workers == 1 {
+					if _, lost, _ := c.crawl(10*time.Minute, refusing(http.StatusTooManyRequests, cheapAddresses)); lost > 0 {
+						t.Error("the checks on the regular proxies lose pages")
+					}
+				}
 			})
 		})
 	}

@@ -14,8 +14,8 @@ const (
 	maxPages = 32
 	// othersPerRefusal is how many pages the other callers, hosts or paths must get for each refusal, so that those pass for chance.
 	othersPerRefusal = 4
-	// overrunTenths is the share of refusals that is worth one try of a slower pace.
-	overrunTenths = 3
+	// overrunShare is the share of refusals that is worth one try of a slower pace.
+	overrunShare = 0.3
 )
 
 // scope is what a site may limit instead of an address.
@@ -80,10 +80,11 @@ func (s *site) servesMostSince(first *refusal) bool {
 }
 
 // isOverrun reports whether the site has long refused more attempts than chance explains, and no pace was tried yet. The refusals of a limit on
-// concurrent requests are too even to form a cluster. Refusals that are not cleared count on neither side, because an overload loses their
-// URLs. TestSteadyRefusalsGetOneSlowdown and the crawl TestStalls/overrun-1x8 fail without it.
+// concurrent requests are too even to form a cluster. Uncleared ones may be of bad URLs, or of URLs that an overload has lost, so it takes the
+// geometric mean of the shares with and without them. TestSteadyRefusalsGetOneSlowdown and the crawl TestStalls/overrun-1x4 fail without it.
 func (s *site) isOverrun() bool {
-	return s.confirmed == 0 && s.forgotten > 0 && 10*s.cleared > overrunTenths*(s.cleared+s.pageCount)
+	least, most := float64(s.cleared)/float64(s.cleared+s.pageCount), float64(s.refused)/float64(s.refused+s.pageCount)
+	return s.confirmed == 0 && s.forgotten > 0 && least*most > overrunShare*overrunShare
 }
 
 // hasDoubled reports whether the share of refusals at a pace is twice the lowest since the last confirmation. A pace that shortens may raise it

@@ -20,13 +20,13 @@ type site struct {
 	id   digest
 	used time.Time
 
-	pages      []page        // the latest
-	reopened   int           // the value of attempts when a page has last ended its hold
-	asked      time.Duration // the longest Retry-After of late that was not that of a URL
-	cleared    int           // the refusals whose URL it has served later
-	pageCount  int           // all its pages
-	waitHelped bool          // it has served a URL long after refusing it
-	badURLs    bool          // a refusal is blamed on its URL, and no page has shown that to be wrong
+	pages              []page        // the latest
+	reopened           int           // the value of attempts when a page has last ended its hold
+	asked              time.Duration // the longest Retry-After of late that was not that of a URL
+	cleared            int           // the refusals whose URL it has served later
+	pageCount, refused int           // all its pages and refusals
+	waitHelped         bool          // it has served a URL long after refusing it
+	badURLs            bool          // a refusal is blamed on its URL, and no page has shown that to be wrong
 
 	// The last cluster of the whole site that was confirmed.
 	confirmedAt    time.Time

@@ -64,7 +64,7 @@ func (v *Visit) Weigh(a Answer) Verdict {
 	defer v.unlock()
 	v.underWay = max(v.underWay-1, 0) // an answer may be weighed again
 	v.who.quota.ended = max(v.who.quota.ended, a.Number[ofCaller])
-	if !a.Rotating {
+	if !a.Rotating && (a.Shed || a.Kind.Succeeded()) {
 		a.Shed = v.followsLoad(a, now)
 	}
 	switch {
@@ -97,12 +97,12 @@ func (v *Visit) Weigh(a Answer) Verdict {
 func (v *Visit) followsLoad(a Answer, now time.Time) bool {
 	const slowedAfter = 3 // refusals of an address, by when a real limit has slowed it enough
 	s, at, dropped := v.site, v.address(a.Proxy, now), a.Shed && a.Kind == classify.Unanswered
-	shown := s.drops.Note(dropped, at.dropped, len(at.refusals) >= slowedAfter && a.Pacing.Interval > s.initialInterval)
+	shown := s.drops.Note(dropped, at.dropped, len(at.refusals) >= slowedAfter && at.settled > 0 && a.Pacing.Interval > 0)
 	at.dropped = dropped
 	if shown { // a later limit must not pass for the same chance
 		s.refusals = slices.DeleteFunc(s.refusals, func(r *refusal) bool { return r.Kind == classify.Unanswered })
 	}
-	if shown && s.initialInterval == 0 && v.h.config.Unlearn != nil {
+	if shown && v.h.config.Unlearn != nil {
 		v.h.config.Unlearn(v.targetName, s.part)
 	}
 	return a.Shed && (!dropped || !s.drops.Flaky())
@@ -207,6 +207,7 @@ func (v *Visit) addRefusal(a Answer, now time.Time) *refusal {
 	if s.confirmed == 0 && !s.hadOutage {
 		s.initialInterval = s.interval
 	}
+	s.refused++
 	s.add(r, ofSite, maxRefusals)
 	s.noteSpread()
 	at.add(r, ofAddress, fewRefusals)
@@ -239,7 +240,7 @@ func (v *Visit) noteRefusal(r *refusal, a Answer, now time.Time) (verdict Verdic
 	}
 	excused := now.Before(s.excused) || now.Before(v.who.excused)
 	verdict.Confirmed = v.confirmOrCompare(r, a, excused)
-	if v.h.hosts.get(v.host^v.target.id, now) && !excused && !v.needsFallback(a, r) {
+	if v.h.hosts.get(v.host^v.target.id, now) && !excused && !v.needsFallback(a) {
 		v.beginHoldIfDue(now)
 	}
 	h, _ := v.holding()
@@ -276,9 +277,8 @@ func (v *Visit) isStated(r *refusal) bool {
 
 // needsFallback reports whether a hold would keep a request from a fallback proxy, which it gets once several addresses have failed it. Some
 // sites block all regular proxies.
-func (v *Visit) needsFallback(a Answer, r *refusal) bool {
-	blocked := a.Kind.Denies() || a.Kind == classify.Unanswered || (a.isTooMany() && r.NeverServed && !a.Fallback)
-	return a.HasFallback && blocked && countAddresses(v.who.series(ofCaller)) > 1
+func (v *Visit) needsFallback(a Answer) bool {
+	return a.HasFallback && (a.Kind.Denies() || a.Kind == classify.Unanswered) && countAddresses(v.who.series(ofCaller)) > 1
 }
 
 // Quota notes what a page says about a quota, and returns what the store should be told. A long reset is left out if the request has a key,

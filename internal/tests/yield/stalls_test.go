@@ -29,6 +29,7 @@ func stalls() []named {
 	private := badURLs(0.07, 1, challenge(403))
 	return []named{
 		{"overrun-1x8", goal{ratio: floor, polite: true, lost: 0.04, seeds: 9}, crawl{answers: perSecond(2).behaviour(), proxies: 1, length: 120}},
+		{"overrun-1x4", goal{ratio: floor, polite: true, lost: 0.1, seeds: 9}, crawl{answers: perSecond(2).behaviour(), proxies: 1, workers: 4, length: 120}},
 		{"flaky-tunnels", goal{ratio: 0.9, lost: 1}, crawl{tunnels: atRandom(0.4, 503), proxies: 8, workers: 6, length: 200}},
 		{"limited-tunnels", goal{ratio: floor, polite: true, lost: 0.1}, crawl{tunnels: perSecond(0.5).behaviour(), proxies: 8, workers: 6, length: 300}},
 		{"limited-tunnels-1", goal{ratio: floor, polite: true, lost: 0.1}, crawl{tunnels: perSecond(2).behaviour(), proxies: 1, workers: 8, length: 300}},
