@@ -1,6 +1,7 @@
 package blame
 
 import (
+	"math"
 	"slices"
 
 	"github.com/proxyfleet/fleet/internal/limit"
@@ -80,11 +81,12 @@ func (s *site) servesMostSince(first *refusal) bool {
 }
 
 // isOverrun reports whether the site has long refused more attempts than chance explains, and no pace was tried yet. The refusals of a limit on
-// concurrent requests are too even to form a cluster. Uncleared ones may be of bad URLs, or of URLs that an overload has lost, so it takes the
-// geometric mean of the shares with and without them. TestSteadyRefusalsGetOneSlowdown and the crawl TestStalls/overrun-1x4 fail without it.
+// concurrent requests are too even to form a cluster. An overload loses most URLs before they are cleared, so the share of all refusals counts
+// twice in a geometric mean. TestSteadyRefusalsGetOneSlowdown and the crawl TestStalls/overrun-1x4 fail without it.
 func (s *site) isOverrun() bool {
-	least, most := float64(s.cleared)/float64(s.cleared+s.pageCount), float64(s.refused)/float64(s.refused+s.pageCount)
-	return s.confirmed == 0 && s.forgotten > 0 && least*most > overrunShare*overrunShare
+	share := func(n int) float64 { return float64(n) / float64(n+s.pageCount) }
+	cleared, all := share(s.cleared), share(max(s.refused, s.cleared))
+	return s.confirmed == 0 && s.forgotten > 0 && math.Cbrt(cleared*all*all) > overrunShare
 }
 
 // hasDoubled reports whether the share of refusals at a pace is twice the lowest since the last confirmation. A pace that shortens may raise it

@@ -24,7 +24,7 @@ type site struct {
 	reopened           int           // the value of attempts when a page has last ended its hold
 	asked              time.Duration // the longest Retry-After of late that was not that of a URL
 	cleared            int           // the refusals whose URL it has served later
-	pageCount, refused int           // all its pages and refusals
+	pageCount, refused int           // all its pages, and the refusals of URLs that no other address was refused
 	waitHelped         bool          // it has served a URL long after refusing it
 	badURLs            bool          // a refusal is blamed on its URL, and no page has shown that to be wrong
 

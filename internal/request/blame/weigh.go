@@ -207,7 +207,9 @@ func (v *Visit) addRefusal(a Answer, now time.Time) *refusal {
 	if s.confirmed == 0 && !s.hadOutage {
 		s.initialInterval = s.interval
 	}
-	s.refused++
+	if !r.shared {
+		s.refused++
+	}
 	s.add(r, ofSite, maxRefusals)
 	s.noteSpread()
 	at.add(r, ofAddress, fewRefusals)
