@@ -31,6 +31,7 @@ func splitArguments(cmd *cobra.Command, args []string) (own, command []string) {
 // setCommandDefaults changes the defaults to those of a run with a command.
 func (o *runOptions) setCommandDefaults(flags *pflag.FlagSet) {
 	o.gateway.listen = cmp.Or(o.gateway.listen, freeAddress)
+	o.service.DirectDestinations = o.gateway.allowed
 	if !flags.Changed("listen") {
 		o.listen = freeAddress
 	}
@@ -59,6 +60,10 @@ func (o *runOptions) validateCommand() error {
 		return cli.Usagef("a command needs the gateway: remove --gateway-listen off")
 	case o.certFile != "":
 		return cli.Usagef("a command reaches the gateway without TLS: remove --tls-cert-file")
+	case o.service.DirectFirst && o.catchDirect:
+		return cli.Usagef("--direct-first lets requests leave without a proxy, which --catch-direct prevents: remove one")
+	case o.service.DirectFirst && len(o.fallback.lists) > 0:
+		return cli.Usagef("--direct-first makes all proxies fallback proxies: give the lists of --fallback-proxies to --proxies")
 	case o.gateway.accessLog == "-":
 		return cli.Usagef("standard output belongs to the command: give --access-log a file")
 	}
@@ -72,6 +77,8 @@ func (o *runOptions) refuseCommandFlags() error {
 		return cli.Usagef("--gateway-user needs a command after \"--\"; other clients put the user name into their proxy URL")
 	case len(o.direct) > 0:
 		return cli.Usagef("--direct needs a command after \"--\"; other clients name such hosts in no_proxy")
+	case o.service.DirectFirst:
+		return cli.Usagef("--direct-first needs a command after \"--\"")
 	case o.catchDirect:
 		return cli.Usagef("--catch-direct needs a command after \"--\"")
 	}

@@ -61,6 +61,9 @@ func runWithCommand(cmd *cobra.Command, o runOptions) error {
 	c.stdout, c.stderr = cli.Synchronize(cmd.OutOrStdout(), cmd.ErrOrStderr())
 	c.console = console.New(c.stderr)
 	c.say("%s%s", describeInspection(o.gateway.inspect.hosts), describeDirect(o.direct))
+	if o.service.DirectFirst {
+		c.say("%s", directFirstNotice)
+	}
 	if err := c.open(cmd.Context(), o); err != nil {
 		return cli.Interrupted(cmd.Context(), err)
 	}
@@ -86,6 +89,7 @@ func runWithCommand(cmd *cobra.Command, o runOptions) error {
 	stopFleet()
 	c.printSummary()
 	c.printCaught()
+	c.printDirect()
 	if fleetErr != nil {
 		cli.PrintError(c.stderr, fleetErr) // the exit code belongs to the command
 	}

@@ -1,13 +1,22 @@
 package command
 
 import (
+	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
 	"sync"
 
+	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/internal/network/destination"
+	"github.com/proxyfleet/fleet/internal/text/amount"
+	"github.com/proxyfleet/fleet/lease"
 )
+
+// maxRefusingSites is how many of the sites that have refused the host a summary names.
+const maxRefusingSites = 10
+
+const directFirstNotice = "--direct-first: requests leave WITHOUT a proxy, from this host's own address, until their site refuses it"
 
 // directHosts returns the hosts that a command reaches without a proxy: loopback, and those of --direct. The flags are valid.
 func (o *runOptions) directHosts() destination.Set {
@@ -31,6 +40,28 @@ func describeDirect(hosts []string) string {
 		return ""
 	}
 	return "; no proxy for " + strings.Join(hosts, ", ")
+}
+
+// printDirect says what --direct-first has sent without a proxy, and which sites have refused that.
+func (c *commandRun) printDirect() {
+	if !c.options.service.DirectFirst {
+		return
+	}
+	ledger := c.service.Traffic()
+	direct, total := ledger.Proxy(lease.DirectKey), ledger.Summary().Total
+	bytes := direct.Sent + direct.Received
+	c.say("--direct-first: %d of %d successful requests and %s went without a proxy, and %s through proxies",
+		direct.Successes, total.Successes, amount.Bytes(bytes), amount.Bytes(total.Sent+total.Received-bytes))
+	var sites []string
+	for _, cooldown := range c.service.Fleet().Leases().ListCooldowns(lease.CooldownFilter{Key: lease.DirectKey}) {
+		sites = append(sites, cli.Printable(cooldown.Target))
+	}
+	if more := len(sites) - maxRefusingSites; more > 0 {
+		sites = append(sites[:maxRefusingSites], fmt.Sprint(more, " more"))
+	}
+	if len(sites) > 0 {
+		c.say("--direct-first: sites that have refused this host: %s", strings.Join(sites, ", "))
+	}
 }
 
 // metadataHint returns a function that says, at its first call, which --direct opens the metadata service at a host.

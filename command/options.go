@@ -72,6 +72,8 @@ func (o *runOptions) addFlags(flags *pflag.FlagSet) {
 	flags.StringSliceVar(&o.direct, "direct", nil,
 		"let COMMAND bypass the proxies for `HOSTS`, as it does for loopback: names, *.example.com, addresses or 10.1.0.0/16, comma-separated; may be repeated")
 	flags.BoolVar(&o.catchDirect, "catch-direct", false, "proxy COMMAND's connections transparently, even if it ignores https_proxy; Linux only, and COMMAND cannot use sudo")
+	flags.BoolVar(&o.service.DirectFirst, "direct-first", false,
+		"fetch each site from this host's own address until it refuses that, and only then through the proxies; saves their bandwidth, but sites see this host")
 	o.addLeaseFlags(flags)
 	o.addIntervalFlags(flags)
 	o.addProviderFlags(flags)

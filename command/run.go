@@ -127,7 +127,7 @@ func newRun(p Program) *cobra.Command {
 	cmd.Flags().BoolP("help", "h", false, "show this help; -h shows a summary")
 	cli.CompleteFlag(cmd, "lease-policy", cli.Words(policyNames()...))
 	cli.GroupFlags(cmd,
-		cli.FlagGroup{Title: "Common flags", Names: "proxies file catch-direct direct gateway-user gateway-inspect rule proxies-scheme proxies-probe-url help"},
+		cli.FlagGroup{Title: "Common flags", Names: "proxies file catch-direct direct direct-first gateway-user gateway-inspect rule proxies-scheme proxies-probe-url help"},
 		cli.FlagGroup{Title: "Proxy lists and manifests", Names: "proxies-* fallback-proxies* byte-limit* secrets-dir documents-poll allow-delete invalid-exit-code"},
 		cli.FlagGroup{Title: "Gateway", Names: "gateway-*"},
 		cli.FlagGroup{Title: "Leases and cooldowns", Names: "lease-* max-lease-ttl *cooldown* exit-url"},

@@ -213,7 +213,7 @@ func (m *Memory) chooseRegular(r *request, now time.Time) ([]*member, *NoMatch) 
 // staysOnFallback reports whether a session keeps its fallback proxy although a regular one may be free. It would otherwise
 // change its address for each one that the target has not refused yet.
 func (m *Memory) staysOnFallback(r *request, now time.Time) bool {
-	if r.count() > 1 || !m.fallbacks.isConfirmed(r.key, now) {
+	if r.count() > 1 || !m.fallbacks.keepsHolders(r.key, now) {
 		return false
 	}
 	p, _ := m.preferred(r, true, now)

@@ -48,7 +48,7 @@ type closureList []Closure
 // of returns the closure of a proxy for a country, or nil.
 func (l closureList) of(c *Candidate, country string) *Closure {
 	for i := range l {
-		if l[i].CoversIn(country, c.Attributes) {
+		if c.Key != DirectKey && l[i].CoversIn(country, c.Attributes) {
 			return &l[i]
 		}
 	}

@@ -27,6 +27,7 @@ func (m *Memory) Set(c Candidate) {
 	if m.config.Active == nil { // otherwise a prober sets the fields
 		m.unset.note(&c)
 	}
+	m.direct.place(&c)
 	c.Healthy = c.Healthy && !c.Draining
 	c.Attributes = c.selectable()
 	if p.known && maps.Equal(p.candidate.Attributes, c.Attributes) {
@@ -260,12 +261,12 @@ func (m *Memory) endCaution(target, part string) {
 	m.mu.Lock()
 	defer m.unlock()
 	now := m.advance()
-	m.throttle.endCaution(partKey(target, part), now)
+	m.throttle.endCaution(m.direct.paceKey(partKey(target, part)), now)
 }
 
 func (m *Memory) unlearn(target, part string) {
 	m.mu.Lock()
 	defer m.unlock()
 	now := m.advance()
-	m.throttle.unlearn(partKey(target, part), now)
+	m.throttle.unlearn(m.direct.paceKey(partKey(target, part)), now)
 }

@@ -77,6 +77,7 @@ type fallbackTable struct {
 	// It only reads these parts of the store, and marks its changes in touched.
 	rules   *ruleSet
 	demand  *demandTable
+	direct  *directFirst
 	index   *index.Index[*member]
 	touched *touched
 }
@@ -163,10 +164,16 @@ func (t *fallbackTable) isConfirmed(target targetKey, now time.Time) bool {
 	return t.isOpen(target) && now.Sub(t.byTarget[target].needed) < gateTime
 }
 
+// keepsHolders reports whether sessions and tunnels stay on their fallback proxies although a regular one is free. None moves to the host's
+// own address.
+func (t *fallbackTable) keepsHolders(target targetKey, now time.Time) bool {
+	return t.direct.on.Load() || t.isConfirmed(target, now)
+}
+
 // next returns when to ask a closed gate again, or the zero time if a request may pass.
 func (t *fallbackTable) next(target targetKey, now time.Time) time.Time {
 	switch g := t.byTarget[target]; {
-	case g == nil, g.open:
+	case g == nil, g.open, t.direct.on.Load():
 		return time.Time{}
 	case g.trial != nil:
 		return timeline.Earlier(g.until, now.Add(trialPoll))
@@ -214,7 +221,7 @@ func (t *fallbackTable) review(h *held, now time.Time) {
 	q := t.rules.query(&h.fallback.request, false)
 	c := t.index.CensusFor(&q, now)
 	able := c.Usabilities[index.Usable] - c.Counts[index.Closed]
-	h.fallback.over = able+c.Counts[index.None] > 0 && !t.isConfirmed(h.target, now)
+	h.fallback.over = able+c.Counts[index.None] > 0 && !t.keepsHolders(h.target, now)
 }
 
 // set opens or closes a gate.

@@ -55,6 +55,7 @@ type Memory struct {
 	lags      lagTable
 	results   resultTable
 	fallbacks fallbackTable
+	direct    directFirst
 	demand    demandTable
 	closures  closureList
 	unset     unsetFields
@@ -101,10 +102,11 @@ func NewMemory(c Config) (*Memory, error) {
 	m.failures = failureTable{owners: &m.owners, notices: &m.notices, touched: &m.touched}
 	m.lags = lagTable{index: m.index, touched: &m.touched}
 	m.results = resultTable{index: m.index, touched: &m.touched}
-	m.fallbacks = fallbackTable{byTarget: map[targetKey]*gate{}, rules: &m.rules, demand: &m.demand, index: m.index, touched: &m.touched}
+	m.fallbacks = fallbackTable{byTarget: map[targetKey]*gate{}, rules: &m.rules, demand: &m.demand, direct: &m.direct, index: m.index, touched: &m.touched}
 	m.throttle = newThrottle(&m.rules, m.members, &m.fallbacks, m.index, &m.touched, &m.log)
 	m.waiting = newWaitQueue(m.index, &m.throttle.rates)
-	m.activity = activity{tell: c.Active, always: c.Confirm == nil}
+	m.config.Active = m.direct.active(c.Active)
+	m.activity = activity{tell: m.config.Active, always: c.Confirm == nil}
 	m.stale = staleTable{config: &m.config, rules: &m.rules, members: m.members, index: m.index, touched: &m.touched, waiting: &m.waiting, locked: m.locked}
 	m.history.Repeat = m.repeatOf
 	m.history.LoadReach = m.loadReach

@@ -130,7 +130,7 @@ func (m *Memory) Availability() Availability {
 		switch {
 		case p.known && p.closure != nil:
 			a.close(key, p.closure)
-		case !p.known || !p.candidate.Healthy:
+		case !p.known, !p.candidate.Healthy, key == DirectKey:
 		case p.suspended():
 			a.Held[key] = true
 		default:

@@ -116,6 +116,9 @@ func (m *Memory) applyReport(id string, public Report, now time.Time) (failed st
 	}
 	t.reported = true
 	key := cmp.Or(m.rules.keyOf(public.Target, public.Part), t.target)
+	if t.granted.Key == DirectKey && key != "" {
+		public = asDirect(public, m.rules.of(key).Rule)
+	}
 	r := decodeReport(public, key, t.sent(public.Took, m.config.CooldownWindow, now))
 	m.demand.reported(r)
 	p := m.members.ofLease(t)

@@ -340,8 +340,8 @@ func (t *throttle) setReach(part targetKey, text string, now time.Time) {
 func (t *throttle) learned(now time.Time) map[targetKey]LearnedPace {
 	all := map[targetKey]LearnedPace{}
 	for _, s := range t.paces.Summaries(now) {
-		key := targetKey(s.Target)
-		if key.isForFallbacks() {
+		key := targetKey(s.Target).regular()
+		if t.fallbacks.direct.paceKey(key).String() != s.Target {
 			continue
 		}
 		p := LearnedPace{Target: key.name(), RefusedAt: s.RefusedAt, Slowed: s.Slowed, Confirmed: s.Confirmed, AtOnce: s.MaxConcurrent, Quota: Quota(s.Quota)}

@@ -8,7 +8,8 @@
 //	resp, err := client.Get("https://example.com/")
 //
 // The client probes the proxies, and takes the healthy ones in turn. It retries a failed request through another proxy, keeps a proxy
-// away from a site that has banned it, and learns the pace that each site allows. No request leaves without a proxy.
+// away from a site that has banned it, and learns the pace that each site allows. No request leaves without a proxy, unless
+// [Config.DirectFirst] is set.
 //
 // It keeps nothing on disk. For files, providers or the HTTP API, do what [New] does: start a [service.Service], and give its
 // leases to a [leasehttp.Transport].
@@ -42,6 +43,10 @@ type Config struct {
 	Proxies []string
 	// Rotating marks the proxies as endpoints of a vendor, with many exits each. Defaults to false.
 	Rotating bool
+	// DirectFirst fetches each site from the host's own address until it refuses that, and only then through the proxies. These requests
+	// leave without a proxy. DirectDestinations are the private addresses that they may reach. See [service.Config]. Defaults to off.
+	DirectFirst        bool
+	DirectDestinations []string
 	// ProbeURL must answer 200 or 204 through each proxy. Defaults to the URLs of [proxy.HealthCheck].
 	ProbeURL string
 	// Rules set the limits and the block-page matchers (Blocked) of single targets. Unlike Transport.Classify, a matcher leaves it
@@ -73,6 +78,7 @@ func New(ctx context.Context, c Config) (*Client, error) {
 	}
 	s, err := service.Start(ctx, service.Config{
 		Documents: c.documents(), Metrics: c.Metrics, Lease: lease.Config{Targets: c.Rules}, Health: health.Config{Prober: c.prober()}, Logger: c.Logger,
+		DirectFirst: c.DirectFirst, DirectDestinations: c.DirectDestinations,
 		ShutdownTimeout: 20 * time.Second, // with the 5 s of the transport, Close takes less than 30 s
 	})
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -159,5 +160,35 @@ func TestClose(t *testing.T) {
 		if err := <-results; !errors.Is(err, lease.ErrStopped) {
 			t.Errorf("a request ends with %v", err)
 		}
+	}
+}
+
+func TestDirectFirstReachesOnlyAllowedDestinations(t *testing.T) {
+	w := world.New(t)
+	var hits atomic.Int32
+	private := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if strings.HasPrefix(r.RemoteAddr, "127.0.0.1:") { // the proxy has another address
+			hits.Add(1)
+		}
+	}))
+	defer private.Close()
+	for i, test := range []struct {
+		config proxyclient.Config
+		hits   int32
+	}{
+		{proxyclient.Config{DirectDestinations: []string{"127.0.0.1"}}, 0},
+		{proxyclient.Config{DirectFirst: true}, 0},
+		{proxyclient.Config{DirectFirst: true, DirectDestinations: []string{"127.0.0.1"}}, 1},
+	} {
+		c := test.config
+		c.Proxies, c.ProbeURL = []string{w.StartProxy(world.ProxyConfig{}).URL}, world.ProbeURL
+		c.Transport.Base = &http.Transport{TLSClientConfig: &tls.Config{RootCAs: w.Roots, MinVersion: tls.VersionTLS12}}
+		client, err := proxyclient.New(t.Context(), c)
+		testenv.Check(t, err)
+		_, err = world.Get(t.Context(), client.Client, private.URL)
+		if got := hits.Swap(0); got != test.hits || err != nil {
+			t.Errorf("case %d: %d requests have come from the host, and the error is %v", i, got, err)
+		}
+		testenv.Check(t, client.Close())
 	}
 }

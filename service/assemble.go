@@ -42,6 +42,9 @@ func (s *Service) assemble() (err error) {
 	if err := errors.Join(fleetErr, monitorErr, gcErr); err != nil {
 		return err
 	}
+	if err := s.connectDirect(); err != nil {
+		return err
+	}
 	if err := s.documents.connect(s.cfg, s.fleet.Leases()); err != nil {
 		return err
 	}

@@ -55,6 +55,13 @@ type Config struct {
 	// LeaseFile is the path of the file that keeps leases and cooldowns across restarts, instead of Lease.Log. Defaults to none.
 	LeaseFile string
 
+	// DirectFirst fetches each target from the host's own address until it refuses that, and then through the proxies for the length of a
+	// cooldown; see [lease.DirectKey]. Such requests leave without a proxy, but none that has a selector. Only clients on this host can use
+	// the leases, and the documents may declare no fallback proxies and no pools. Defaults to false.
+	DirectFirst bool
+	// DirectDestinations are the loopback and private addresses that DirectFirst may reach, as in AllowedDestinations of [local.Config].
+	// Defaults to none.
+	DirectDestinations []string
 	// Providers are the providers that Managed proxies may name. Defaults to none.
 	Providers []provider.Config
 	// ProviderTypes has a constructor for each type that Providers name. Defaults to none.
@@ -143,6 +150,7 @@ func (c Config) validate() error {
 		refuse(misplaced.Path(c.StateFile) != nil, "StateFile", misplaced.ErrPath.Error()),
 		refuse(misplaced.Path(c.LeaseFile) != nil, "LeaseFile", misplaced.ErrPath.Error()),
 		refuse(misplaced.Path(c.ProviderDir) != nil, "ProviderDir", misplaced.ErrPath.Error()),
+		refuse(c.DirectFirst && !c.declares(), "DirectFirst", "needs proxies in Documents, and no Store"),
 		refuse(c.ShutdownTimeout < 0, "ShutdownTimeout", "must not be negative"),
 		refuse(c.Documents.Poll < 0, "Documents.Poll", "must not be negative"),
 		refuse(c.LeaseFile != "" && c.Lease.Log != nil, "LeaseFile", "must not be set with Lease.Log"),
@@ -158,6 +166,7 @@ func (c Config) validateWith(set *manifest.Set) error {
 		refuse(c.Fleet != "" && d.FleetID != "" && c.Fleet != d.FleetID, "Fleet", "differs from the fleetID of the documents: remove one"),
 		refuse(isSet(c.HealthCheck) && isSet(d.HealthCheck), "HealthCheck", "is set in the documents too: remove one"),
 		refuse(c.inMemory() && len(c.Providers)+len(d.Providers) > 0, "StateFile", "is required with providers, so that no instance is lost"),
+		refuse(c.DirectFirst && hasLevels(set), "DirectFirst", "must not be set with fallback proxies or pools: it makes all proxies fallback proxies"),
 		refuse(!c.declares() && declaresObjects(set), "Documents", "may hold proxies and Secrets only with Sources and without Store"),
 	)
 }

@@ -27,6 +27,7 @@ import (
 	"github.com/proxyfleet/fleet/listsource"
 	"github.com/proxyfleet/fleet/metrics"
 	"github.com/proxyfleet/fleet/pool"
+	"github.com/proxyfleet/fleet/provider/local"
 	"github.com/proxyfleet/fleet/provider/monitor"
 	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/store/bolt"
@@ -50,6 +51,7 @@ type Service struct {
 	sources     *listsource.Controller // nil without a store for sources
 	sourceStore listsource.Store
 	limits      byteLimits
+	direct      *local.Single // nil without Config.DirectFirst
 	collector   collector
 	changes     pause.Gate // admits all that changes records or instances, except the reconciler
 	journal     diagnosis.Journal
@@ -188,6 +190,9 @@ func (s *Service) Close() (err error) {
 		}
 		if s.fleet != nil && !s.stopping() {
 			s.end(nil) // if Run was never called
+		}
+		if s.direct != nil {
+			s.direct.Close()
 		}
 		if s.metrics != nil {
 			s.metrics.Forget()

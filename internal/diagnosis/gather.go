@@ -89,7 +89,7 @@ func outOfService(store *lease.Memory, available lease.Availability) func(Proxy)
 	return func(p Proxy) bool {
 		if _, ok := known[p.Name]; !ok {
 			_, closed := available.Closed[p.Name]
-			known[p.Name] = closed || !store.Offered(p.Name) || available.Held[p.Name] && !store.View(p.Name).SuspendedUntil.IsZero()
+			known[p.Name] = closed || p.Name == lease.DirectKey || !store.Offered(p.Name) || available.Held[p.Name] && !store.View(p.Name).SuspendedUntil.IsZero()
 		}
 		return known[p.Name]
 	}

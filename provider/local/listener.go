@@ -26,12 +26,13 @@ const (
 
 // listener is the forward proxy of one instance.
 type listener struct {
-	server *http.Server
-	idle   func() // closes the connections that are kept for later requests
-	conns  *conns
-	cancel context.CancelFunc
-	ended  chan struct{} // closed when the server has returned
-	failed atomic.Bool   // the server returned by itself
+	address netip.AddrPort
+	server  *http.Server
+	idle    func() // closes the connections that are kept for later requests
+	conns   *conns
+	cancel  context.CancelFunc
+	ended   chan struct{} // closed when the server has returned
+	failed  atomic.Bool   // the server returned by itself
 }
 
 // listen opens the proxy of a record. Its connections leave from source, if that is valid.
@@ -41,7 +42,7 @@ func listen(r record, source netip.Addr, g guard, gate *gate, log *slog.Logger) 
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	l := &listener{conns: newConns(), cancel: cancel, ended: make(chan struct{})}
+	l := &listener{address: netip.MustParseAddrPort(socket.Addr().String()), conns: newConns(), cancel: cancel, ended: make(chan struct{})}
 	d := &dialer{guard: g, source: source, conns: l.conns}
 	forwarder := newForwarder(gate, d.dial, log)
 	l.idle = forwarder.transport.CloseIdleConnections

@@ -87,6 +87,11 @@ func (j *Judge) CompareSilence(ctx context.Context, attempts []*Attempt, canary 
 
 func (h *hearing) weigh(ctx context.Context, a *Attempt) {
 	CountRefusal(h.Meter, a)
+	if a.Proxy == lease.DirectKey && refusesHost(a.Result) { // it needs no comparison, and says nothing about the proxies
+		a.verdict.Fault, a.verdict.Excused = lease.Banned, true
+		h.faults = append(h.faults, h.Report(a, lease.Banned))
+		return
+	}
 	if h.isMisrouted(a) {
 		a.verdict.Compared = true // so that nothing is reported
 		return
@@ -97,6 +102,12 @@ func (h *hearing) weigh(ctx context.Context, a *Attempt) {
 		ctx = brief
 	}
 	h.compare(ctx, a, a.Result)
+}
+
+// refusesHost reports whether a result sends a target from the host's own address to the proxies. The local proxy answers 502 for a site that
+// hangs up.
+func refusesHost(r classify.Result) bool {
+	return r.IsRefusal() || r.Kind.Refuses() || r.Shed || (r.Retry && r.Kind.Ambiguous() && !r.BrokeOff)
 }
 
 // isMisrouted notes the answer to a signed link. It reports whether the answer is the denial of a link that may be bound to another address.

@@ -21,7 +21,7 @@ func (w *World) certify() {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	testenv.Check(w.t, err)
 	template := &x509.Certificate{
-		Subject: pkix.Name{CommonName: "test world"}, DNSNames: []string{ProxyName, probeHost},
+		Subject: pkix.Name{CommonName: "test world"}, DNSNames: []string{ProxyName, probeHost, "localhost"},
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
 	}

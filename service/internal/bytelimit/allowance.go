@@ -35,7 +35,7 @@ func (l *Limiter) Allowance(proxy, country string) dial.Allowance {
 }
 
 func (l *Limiter) allowanceOf(proxy, country string) (a allowance, limited bool) {
-	if !l.limited.Load() {
+	if !l.limited.Load() || proxy == lease.DirectKey {
 		return a, false
 	}
 	attributes, exists := l.cfg.Attributes(proxy)

@@ -1,0 +1,59 @@
+package lease
+
+import "sync/atomic"
+
+// DirectKey is the Key and the Endpoint.Name of a [Candidate] that stands for the host's own address. It must be set before any other
+// proxy. All others are then fallback proxies, and a target gets them without a trial.
+//
+// Any refusal of that candidate starts the cooldown of a ban, and it learns no pace. No [Closure] covers it, and [Availability] leaves it out.
+const DirectKey = "@direct"
+
+// directFirst records whether the store has the candidate of [DirectKey].
+type directFirst struct{ on atomic.Bool }
+
+// place puts a proxy that is being set at its level.
+func (d *directFirst) place(c *Candidate) {
+	if c.Key == DirectKey {
+		d.on.Store(true)
+	}
+	if d.on.Load() {
+		c.Fallback = c.Key != DirectKey
+	}
+}
+
+// paceKey returns the key under which the proxies that their owner has set as regular ones learn their pace.
+func (d *directFirst) paceKey(k targetKey) targetKey {
+	if d.on.Load() {
+		return k.forFallbacks()
+	}
+	return k
+}
+
+// active adapts Config.Active, which may be nil, to the levels that the owner knows. Direct requests need no proxy probed.
+func (d *directFirst) active(tell func(fallback bool)) func(bool) {
+	if tell == nil {
+		return nil
+	}
+	return func(fallback bool) {
+		switch {
+		case !d.on.Load():
+			tell(fallback)
+		case fallback:
+			tell(false)
+		}
+	}
+}
+
+// asDirect returns what a report on the host's address counts as. A short Retry-After or a quota would keep the target at the speed of that
+// one address.
+func asDirect(r Report, rule Rule) Report {
+	r.Quota = Quota{}
+	if r.Outcome == OK || r.Outcome == Failed {
+		return r
+	}
+	ban := Report{Outcome: Banned, Target: r.Target, Took: r.Took}
+	if r.RetryAfter > rule.Cooldown {
+		ban.RetryAfter = r.RetryAfter
+	}
+	return ban
+}
