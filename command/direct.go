@@ -60,7 +60,7 @@ func (c *commandRun) printDirect() {
 		sites = append(sites[:maxRefusingSites], fmt.Sprint(more, " more"))
 	}
 	if len(sites) > 0 {
-		c.say("--direct-first: sites that have refused this host: %s", strings.Join(sites, ", "))
+		c.say("--direct-first: these sites stay on the proxies for now, after a refusal or failure: %s", strings.Join(sites, ", "))
 	}
 }
 

@@ -32,9 +32,10 @@ func TestDirectFirst(t *testing.T) {
 		use("a proxy without a page", "shop", "", "paid", lease.Report{Outcome: lease.Unreachable, RetryAfter: time.Second})
 		time.Sleep(30 * time.Second)
 		use("no trial has failed", "shop", "me", "paid", ok)
-		time.Sleep(10 * time.Minute)
+		time.Sleep(9*time.Minute + 45*time.Second)
 		use("after the cooldown", "shop", "", lease.DirectKey, ok)
 		use("the session", "shop", "me", "paid", ok)
+		use("the session at an open target", "news", "me", lease.DirectKey, ok)
 
 		use("a limit of the proxy", "shop", "me", "paid", lease.Report{Outcome: lease.RateLimited, Detected: true, Confirmed: true})
 		if paces := store.Paces(); len(paces) != 1 || paces[0].Target != "shop" {

@@ -164,10 +164,10 @@ func (t *fallbackTable) isConfirmed(target targetKey, now time.Time) bool {
 	return t.isOpen(target) && now.Sub(t.byTarget[target].needed) < gateTime
 }
 
-// keepsHolders reports whether sessions and tunnels stay on their fallback proxies although a regular one is free. None moves to the host's
-// own address.
+// keepsHolders reports whether the sessions and tunnels of a target stay on their fallback proxies although a regular one is free. None that
+// is in use returns to the host's own address.
 func (t *fallbackTable) keepsHolders(target targetKey, now time.Time) bool {
-	return t.direct.on.Load() || t.isConfirmed(target, now)
+	return t.direct.on.Load() && t.isOpen(target) || t.isConfirmed(target, now)
 }
 
 // next returns when to ask a closed gate again, or the zero time if a request may pass.
@@ -210,7 +210,7 @@ func (t *fallbackTable) served(by *slot, target targetKey, now time.Time) (key t
 	case by.granted.Fallback:
 		opened = !g.open
 		t.set(g, true, now)
-	case g.open:
+	case g.open && !t.direct.on.Load():
 		t.remove(g)
 	}
 	return target, opened

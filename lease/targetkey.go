@@ -38,8 +38,5 @@ func (k targetKey) isOfAssets() bool {
 // forFallbacks returns the key under which fallback proxies learn their pace, which the refusals of regular ones must not slow.
 func (k targetKey) forFallbacks() targetKey { return k + fallbackMark }
 
-// isForFallbacks reports whether the key comes from forFallbacks.
-func (k targetKey) isForFallbacks() bool { return strings.HasSuffix(string(k), fallbackMark) }
-
 // regular is the inverse of forFallbacks. It returns any other key unchanged.
 func (k targetKey) regular() targetKey { return targetKey(strings.TrimSuffix(string(k), fallbackMark)) }

@@ -169,14 +169,19 @@ func (s *site) confirmAll(cluster []*refusal) []Refusal {
 			r.previous = cluster[i-1].number[ofSite]
 		}
 	}
-	if len(cluster) > 0 && (s.unprovenFrom == 0 || s.served > s.confirmed) { // two without a page between them are one slowdown
-		s.unprovenFrom = cluster[0].number[ofSite]
-	}
+	s.beginProof(cluster)
 	s.settled = s.attempts
 	s.confirmed = s.attempts
 	s.confirmedAt = time.Now()
 	s.widestSpan = 0
 	return s.confirm(cluster)
+}
+
+// beginProof marks a cluster for reviewSlowdown. Two clusters without a page between them are one slowdown.
+func (s *site) beginProof(cluster []*refusal) {
+	if len(cluster) > 0 && (s.unprovenFrom == 0 || s.served > s.confirmed) {
+		s.unprovenFrom = cluster[0].number[ofSite]
+	}
 }
 
 // confirmOutage returns the refusals of a hold that are not reported yet, because a site that refuses everything may be limiting all addresses.

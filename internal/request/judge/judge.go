@@ -87,11 +87,6 @@ func (j *Judge) CompareSilence(ctx context.Context, attempts []*Attempt, canary 
 
 func (h *hearing) weigh(ctx context.Context, a *Attempt) {
 	CountRefusal(h.Meter, a)
-	if a.Proxy == lease.DirectKey && refusesHost(a.Result) { // it needs no comparison, and says nothing about the proxies
-		a.verdict.Fault, a.verdict.Excused = lease.Banned, true
-		h.faults = append(h.faults, h.Report(a, lease.Banned))
-		return
-	}
 	if h.isMisrouted(a) {
 		a.verdict.Compared = true // so that nothing is reported
 		return
@@ -107,7 +102,7 @@ func (h *hearing) weigh(ctx context.Context, a *Attempt) {
 // refusesHost reports whether a result sends a target from the host's own address to the proxies. The local proxy answers 502 for a site that
 // hangs up.
 func refusesHost(r classify.Result) bool {
-	return r.IsRefusal() || r.Kind.Refuses() || r.Shed || (r.Retry && r.Kind.Ambiguous() && !r.BrokeOff)
+	return r.IsRefusal() || r.Kind.Refuses() || r.Shed || r.ForProxy() == classify.Unanswered || (r.Retry && r.Kind == classify.SiteError)
 }
 
 // isMisrouted notes the answer to a signed link. It reports whether the answer is the denial of a link that may be bound to another address.
@@ -122,6 +117,13 @@ func (h *hearing) isMisrouted(a *Attempt) (misrouted bool) {
 // compare has the history weigh a result of an attempt, and sends the canary request that the history may ask for.
 func (h *hearing) compare(ctx context.Context, a *Attempt, result classify.Result) {
 	answer, v := h.answer(a, result), &a.verdict
+	if a.Proxy == lease.DirectKey && refusesHost(result) { // it needs no comparison, and says nothing about the proxies
+		if v.Fault == "" {
+			h.faults = append(h.faults, h.Report(a, lease.Banned))
+		}
+		v.Fault, v.Excused = lease.Banned, true
+		return
+	}
 	weighed := h.Visit.Weigh(ctx, answer)
 	a.past, v.Compared = weighed.Past, weighed.Compared
 	a.past.ServedTarget = a.past.ServedTarget || result.BrokeOff // the proxy has reached the site, so one failure shows little

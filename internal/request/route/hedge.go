@@ -107,3 +107,6 @@ func mayHaveLogin(h http.Header) bool {
 	}
 	return false
 }
+
+// directSilence is the time after which the silence of a site counts as its refusal of the host's own address. Most clients wait longer.
+const directSilence = 10 * time.Second
