@@ -88,6 +88,7 @@ func runWithCommand(cmd *cobra.Command, o runOptions) error {
 	err = c.whileCatching(func() error { return c.runCommand(ctx, bundle) })
 	stopFleet()
 	c.printSummary()
+	c.denials.print(c.say)
 	c.printCaught()
 	c.printDirect()
 	if fleetErr != nil {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -36,5 +37,41 @@ func TestImporterRunsACommand(t *testing.T) {
 	poll.Until(t, "the command prints its proxy", func() bool { return strings.HasPrefix(stdout.String(), "http://") })
 	if cancel(); <-code != 9 {
 		t.Errorf("the command has not got SIGTERM:\n%s", &stderr)
+	}
+}
+
+func TestRunCountsWhatAFilterListDenies(t *testing.T) {
+	testenv.Long(t)
+	t.Setenv("HOME", t.TempDir())
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	vendor := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer vendor.Close()
+	list, filters := filepath.Join(t.TempDir(), "proxies.txt"), filepath.Join(t.TempDir(), "filters.txt")
+	replaceFile(t, list, vendor.URL+"\n")
+	replaceFile(t, filters, "||ads.test^\n/banner.js\nshop.test##.ad\n")
+
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var stdout, stderr double.Log
+	code := make(chan int)
+	go func() {
+		code <- Program{}.Run(ctx, []string{"run", "--proxies", list, "--proxies-probe-url", "http://probe.test/", "--gateway-deny-file", filters, "--",
+			"sh", "-c", `echo "$http_proxy"; exec tail -f /dev/null`}, &stdout, &stderr)
+	}()
+	poll.Until(t, "the command prints its proxy", func() bool { return strings.HasSuffix(stdout.String(), "\n") })
+	gateway, err := url.Parse(strings.TrimSpace(stdout.String()))
+	testenv.Check(t, err)
+	client := http.Client{Transport: &http.Transport{Proxy: http.ProxyURL(gateway), DisableKeepAlives: true}}
+	for _, host := range []string{"ads.test", "ADS.test", "www.ads.test", "shop.test"} {
+		resp, err := client.Get("http://" + host + "/")
+		testenv.Check(t, err)
+		resp.Body.Close()
+	}
+	cancel()
+	<-code
+	for _, part := range []string{filters, "denied requests: 3", "2 to ads.test", "1 to www.ads.test"} {
+		if strings.Count(stderr.String(), part) != 1 {
+			t.Errorf("want %q once:\n%s", part, &stderr)
+		}
 	}
 }

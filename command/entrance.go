@@ -21,6 +21,7 @@ type entrance struct {
 	environment child.Environment
 	roots       *child.Bundle // nil without inspection
 	relays      *relays
+	denials     denials
 	used        atomic.Bool // a client has connected
 }
 
@@ -31,6 +32,7 @@ func (c *commandRun) openEntrance() error {
 	c.relays = newRelays(config, c.say)
 	config.OnObstacle = c.relays.note
 	config.OnMetadata = metadataHint(c.say)
+	config.OnDeny = c.denials.note
 	config.Drain = 0 // the command has ended by then
 	for i, p := range config.Ports {
 		config.Ports[i].Listener = watchedListener{p.Listener, &c.used}

@@ -50,7 +50,7 @@ func (f *gatewayFlags) addFlags(flags *pflag.FlagSet, prefix, listenDefault stri
 		"internal `NETWORK` that gateway clients may connect to, such as 10.1.0.0/16 or 127.0.0.1:8080; may be repeated")
 	flags.StringArrayVar(&f.denied, prefix+"deny", nil,
 		"answer hosts matching `PATTERN` with 403 instead of using a proxy, to save bandwidth: a host or *.example.com; may be repeated")
-	flags.StringArrayVar(&f.denyFiles, prefix+"deny-file", nil, "deny the hosts in `FILE`, an ad blocker's domain list or hosts file; may be repeated")
+	flags.StringArrayVar(&f.denyFiles, prefix+"deny-file", nil, "deny the hosts in `FILE`, an ad blocker's filter list, domain list or hosts file; may be repeated")
 	flags.IntVar(&f.maxConnections, prefix+"max-connections", 0,
 		"allow `N` concurrent client connections (default: 16384, or a sixteenth of the open-file limit if that is less)")
 	flags.StringVar(&f.reuse, prefix+"reuse", "",
@@ -101,7 +101,7 @@ func (f *gatewayFlags) validate() error {
 	return nil
 }
 
-// readDenied sets the patterns of the flags and of their files.
+// readDenied sets the patterns of the flags and the lists of their files.
 func (f *gatewayFlags) readDenied(c *gateway.Config) error {
 	c.Deny = slices.Clone(f.denied)
 	for _, path := range f.denyFiles {
@@ -109,11 +109,14 @@ func (f *gatewayFlags) readDenied(c *gateway.Config) error {
 		if err != nil {
 			return fmt.Errorf("%s %s: %w", f.name("deny-file"), path, err)
 		}
-		patterns, err := gateway.ParseDenyList(data)
+		list, err := gateway.ReadDenyList(data)
 		if err != nil {
 			return fmt.Errorf("%s %s: %w", f.name("deny-file"), path, err)
 		}
-		c.Deny = append(c.Deny, patterns...)
+		if list.Warning != nil {
+			c.Logger.Warn("a deny list was read with a warning", "file", path, "problem", list.Warning)
+		}
+		c.DenyLists = append(c.DenyLists, list)
 	}
 	return nil
 }

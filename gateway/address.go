@@ -40,8 +40,8 @@ func (g *Gateway) checkAddress(hostPort string) (address, error) {
 	if destination.IsMetadata(host) {
 		return a, g.rejectMetadata(destination.Canonical(host))
 	}
-	if g.denied.Has(host) && !a.isControl() {
-		return a, &refusal{status: http.StatusForbidden, kind: "http_request_denied", text: host + " is on the deny list of the gateway"}
+	if g.denies(host) && !a.isControl() {
+		return a, g.rejectDenied(host)
 	}
 	if ip, err := netip.ParseAddr(host); err == nil && ip.Zone() == "" {
 		return a, g.checkIP(destination.Embedded(ip), a.port)

@@ -74,6 +74,10 @@ type Config struct {
 	// Deny lists hosts that the gateway answers with 403, without a lease and without counting a failure. It has the patterns of
 	// Inspect; see also [ParseDenyList]. Defaults to none.
 	Deny []string
+	// DenyLists deny further hosts; see [ReadDenyList]. An exception in one list holds for all lists, but not for Deny. Defaults to none.
+	DenyLists []DenyList
+	// OnDeny is called, concurrently, with the host of each tunnel or request that Deny or DenyLists reject. Defaults to none.
+	OnDeny func(host string)
 	// LogURLs adds the URL of each request to AccessLog. Its query may hold secrets. Defaults to false.
 	LogURLs bool
 	// Inspect lists the hosts for which the gateway ends TLS, and treats each request like a plain one: names, suffixes such as

@@ -20,7 +20,7 @@ const maxBadLines = 5
 //	0.0.0.0 a.example b.example    exactly these hosts, as in a hosts file
 //	# a comment                    also after !, and as the header [Adblock Plus]
 //
-// The error names the first bad lines.
+// Any other line is an error, which names the first of them. For filter lists, which have many, use [ReadDenyList].
 func ParseDenyList(data []byte) ([]string, error) {
 	text, err := textfile.Decode(data)
 	if err != nil {
@@ -34,7 +34,7 @@ func ParseDenyList(data []byte) ([]string, error) {
 		found, ok := denyPatterns(strings.TrimSpace(line))
 		patterns = append(patterns, found...)
 		if !ok {
-			problems = append(problems, fmt.Errorf("line %d: want a domain, ||domain^, or an address and hosts, not %.80q", number, strings.TrimSpace(line)))
+			problems = append(problems, fmt.Errorf("line %d: %s, not %.80q", number, denyForms, strings.TrimSpace(line)))
 		}
 		if len(problems) == maxBadLines {
 			break
