@@ -324,3 +324,34 @@ func TestListedProxiesAreShownByTheirAddress(t *testing.T) {
 	c.says("/", "Requests gate.test:8001 Cooldown: shop.test", "gate.test:8002 Ready")
 	c.says("/proxies/"+c.keys[0], "default / gate.test:8001", "Name "+strings.TrimPrefix(c.keys[0], "default/"))
 }
+
+func TestUncompressedTextIsAdviceBesideAWorkingCrawl(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCrawling(t, 1)
+		after := func(wait time.Duration, bytes int64) string {
+			time.Sleep(wait)
+			c.count(0, "shop.test", traffic.Counts{Requests: 1, Successes: 1})
+			seen := traffic.Observation{Target: "shop.test", Proxy: c.keys[0], Result: traffic.OK, Status: 200, Count: 1, UncompressedBytes: bytes}
+			c.Traffic.AddTraffic(t.Context(), traffic.Batch{Observations: []traffic.Observation{seen}})
+			d := c.Diagnoses()[0]
+			got := string(d.State)
+			for _, f := range d.Findings {
+				got += " " + f.Kind
+			}
+			return got
+		}
+		if got := after(0, 9_999_999); got != "working" {
+			t.Errorf("below 10 MB: %s", got)
+		}
+		if got := after(5*time.Minute, 1); got != "working uncompressed_text" {
+			t.Errorf("at 10 MB: %s", got)
+		}
+		c.says("/", "The crawl is working", "curl --compressed", "wget --compression=auto", "urllib")
+		if got := after(50*time.Minute, 0); got != "working uncompressed_text" {
+			t.Errorf("50 minutes later: %s", got)
+		}
+		if got := after(11*time.Minute, 1); got != "working" {
+			t.Errorf("after an hour without such text: %s", got)
+		}
+	})
+}

@@ -96,6 +96,9 @@ func checkObservations(all []traffic.Observation) error {
 		if o.Count < 1 || o.Count > maxCount {
 			return invalid("observations[%d].count must be 1 to %d", i, int64(maxCount))
 		}
+		if o.UncompressedBytes < 0 || o.UncompressedBytes > maxCount {
+			return invalid("observations[%d].uncompressedBytes must be 0 to %d", i, int64(maxCount))
+		}
 		for _, text := range []*string{&o.Target, &o.Proxy, &o.Host, &o.Suspect.Title, &o.Suspect.Text, &o.Suspect.Redirect} {
 			*text = clip(*text, maxKey)
 		}

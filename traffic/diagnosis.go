@@ -26,9 +26,9 @@ const (
 	Slowed State = "slowed"
 	// Unknown means that there are requests, but their results cannot be seen.
 	Unknown State = "unknown"
-	// Working means that the site has answered within the last minute, and that there is no finding.
+	// Working means that the site has answered within the last minute, and that there is no finding other than on saving bytes.
 	Working State = "working"
-	// Idle means that there was no request within the last minute, and that there is no finding.
+	// Idle means that there was no request within the last minute, and that there is no finding other than on saving bytes.
 	Idle State = "idle"
 )
 

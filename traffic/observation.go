@@ -24,6 +24,8 @@ type Observation struct {
 	Suspect Suspect `json:"suspect,omitzero"`
 	// Count is the number of attempts.
 	Count int64 `json:"count"`
+	// UncompressedBytes is the size of all their bodies that are uncompressed text, for requests that asked for no compression.
+	UncompressedBytes int64 `json:"uncompressedBytes,omitempty"`
 }
 
 // Suspect describes an answer that many different URLs have got.

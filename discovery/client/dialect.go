@@ -43,6 +43,9 @@ func newDialect() *dialect {
 			{omit: func(r *report) bool { return zero(&r.RetryAfterSeconds) }},
 		},
 		traffic: additions[traffic.Batch]{
+			{omit: func(b *traffic.Batch) bool {
+				return each(&b.Observations, func(o *traffic.Observation) bool { return zero(&o.UncompressedBytes) })
+			}},
 			{omit: omitDetails},
 			{omit: func(b *traffic.Batch) bool {
 				return each(&b.Entries, func(e *traffic.Entry) bool { return zero(&e.Country) })

@@ -60,6 +60,25 @@ func TestReleasedServerGetsTheCountsThatItKnows(t *testing.T) {
 	}
 }
 
+func TestReleasedServerGetsObservationsWithoutUncompressedBytes(t *testing.T) {
+	batches := make(chan string, 1)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		if strings.Contains(string(body), "uncompressedBytes") {
+			http.Error(w, `{"error":"invalid_request","message":"unknown field \"uncompressedBytes\""}`, http.StatusBadRequest)
+			return
+		}
+		batches <- string(body)
+		w.WriteHeader(http.StatusNoContent)
+	}))
+	defer server.Close()
+	b := traffic.Batch{Observations: []traffic.Observation{{Host: "shop.test", Count: 1, UncompressedBytes: 9}}}
+	testenv.Check(t, newClient(t, client.Config{BaseURL: server.URL}).AddTraffic(t.Context(), b))
+	if len(batches) != 1 || !strings.Contains(<-batches, "shop.test") {
+		t.Error("the server has not got the fields that it knows")
+	}
+}
+
 func TestCountriesWithReleasedServer(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if body, _ := io.ReadAll(r.Body); strings.Contains(string(body), "country") || !strings.Contains(string(body), "pageless") {

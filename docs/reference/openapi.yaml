@@ -1595,6 +1595,10 @@ components:
           description: set if the answer may be a block page that no sign marks.
         target:
           type: string
+        uncompressedBytes:
+          description: the size of all their bodies that are uncompressed text, for requests that asked for no compression.
+          type: integer
+          format: int64
     Observed:
       description: the state of an instance at its provider, or the provider's error.
       type: object

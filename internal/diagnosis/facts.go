@@ -48,6 +48,8 @@ type Facts struct {
 	// SuspectProxy has the proxy of Suspect.
 	SuspectProxy []Proxy
 
+	Uncompressed Uncompressed
+
 	// Waiting counts the requests that wait now. Obstacles are the latest reasons for which requests have waited or were refused.
 	Waiting   int
 	Obstacles []lease.NoMatch

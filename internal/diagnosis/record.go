@@ -48,6 +48,7 @@ type record struct {
 	scope        scope
 	limitsAssets bool // it has refused one
 	inspected    Inspected
+	uncompressed Uncompressed
 	moves        Moves
 	movedAt      time.Time
 	suspect      traffic.Suspect
@@ -189,6 +190,7 @@ func (r *record) observe(o traffic.Observation, now time.Time) {
 	r.observeMove(o, now)
 	r.observeStatus(p, o, now)
 	r.inspected.add(p, o)
+	r.uncompressed.add(o.UncompressedBytes, now)
 	failed := o.Result == traffic.SiteError || o.Result == traffic.Failed
 	p.erring = p.erring || o.Result == traffic.SiteError || o.Status == http.StatusServiceUnavailable
 	switch {
@@ -276,6 +278,7 @@ func (r *record) facts(now time.Time) *Facts {
 		f.Obstacles = slices.Clone(r.obstacles)
 		f.QuotaReset = r.quotaReset
 	}
+	f.Uncompressed = r.uncompressed.at(now)
 	r.addProxies(f)
 	return f
 }

@@ -25,16 +25,19 @@ type cause struct {
 }
 
 // printFindings prints those about tunnels last and in any case, because they explain the question marks of the table. Sites with
-// the same remedy share one. If the others are too many, it prints their totals and one of each kind.
+// the same remedy share one, as do those with uncompressed text. If the others are too many, it prints their totals and one of each kind.
 func (c Crawl) printFindings(w io.Writer) {
-	var all, tunnels []traffic.Finding
+	var all, uncompressed, tunnels []traffic.Finding
 	var causes []cause
 	for _, d := range c.Diagnoses {
 		for _, f := range d.Findings {
-			if f.Kind != kindTunnels {
+			switch {
+			case f.Kind == diagnosis.KindUncompressed:
+				uncompressed = append(uncompressed, f)
+			case f.Kind != kindTunnels:
 				all = append(all, f)
 				causes = withFinding(causes, d.Target, f)
-			} else if !slices.ContainsFunc(tunnels, func(known traffic.Finding) bool { return known.Remedy == f.Remedy }) {
+			case !slices.ContainsFunc(tunnels, func(known traffic.Finding) bool { return known.Remedy == f.Remedy }):
 				tunnels = append(tunnels, f)
 			}
 		}
@@ -42,9 +45,19 @@ func (c Crawl) printFindings(w io.Writer) {
 	if len(all) > maxFindings {
 		all = printCauses(w, causes)
 	}
-	for _, f := range slices.Concat(all, tunnels) {
+	for _, f := range slices.Concat(all, firstForAll(uncompressed), tunnels) {
 		cli.PrintFinding(w, diagnosis.AfterShutdown(f))
 	}
+}
+
+// firstForAll returns at most one finding, which counts the others.
+func firstForAll(all []traffic.Finding) []traffic.Finding {
+	if len(all) <= 1 {
+		return all
+	}
+	first := all[0]
+	first.Cause += " and at " + count(int64(len(all)-1), "other site")
+	return []traffic.Finding{first}
 }
 
 func withFinding(causes []cause, target string, f traffic.Finding) []cause {

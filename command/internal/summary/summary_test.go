@@ -196,3 +196,16 @@ func TestReportedPagesAssetsAndHeavySites(t *testing.T) {
 		}
 	}
 }
+
+func TestUncompressedTextIsPrintedOnceAndDisplacesNothing(t *testing.T) {
+	var c Crawl
+	for i := range 2 * maxFindings {
+		kind := fmt.Sprint("kind", i%maxFindings)
+		c.Diagnoses = append(c.Diagnoses, traffic.Diagnosis{Target: fmt.Sprint(i, ".test"), Findings: []traffic.Finding{
+			{Kind: kind, Remedy: "Cure " + kind}, {Kind: "uncompressed_text", Remedy: "Cure bytes"},
+		}})
+	}
+	if got := printed(c); strings.Count(got, "Cure bytes") != 1 || strings.Count(got, "Cure kind") != maxFindings {
+		t.Errorf("got:\n%s", got)
+	}
+}

@@ -12,6 +12,8 @@ const (
 	findingRows = 3
 	// minorShare is the part of the requests, one in so many, below which the findings of targets leave the headline to the others.
 	minorShare = 10
+	// kindUncompressed is the kind of a finding that is only advice. It comes last, and never in the headline.
+	kindUncompressed = "uncompressed_text"
 )
 
 // findings is the top of the fleet's page.
@@ -31,13 +33,18 @@ type shownFinding struct {
 
 func findingsOf(all []traffic.Diagnosis) (f findings) {
 	var requests int64
-	var list []shownFinding
+	var list, advice []shownFinding
 	for _, d := range all {
 		requests += d.Requests
 		for _, one := range d.Findings {
-			list = append(list, shownFinding{one, toneOf(d.State)})
+			if one.Kind == kindUncompressed {
+				advice = append(advice, shownFinding{one, toneOf(traffic.Idle)})
+			} else {
+				list = append(list, shownFinding{one, toneOf(d.State)})
+			}
 		}
 	}
+	list = append(list, advice...)
 	if i := leading(all, requests); i >= 0 {
 		f.First = &all[i].Findings[0]
 		f.Headline, f.Lede = f.First.Cause, f.First.Evidence
@@ -52,9 +59,9 @@ func findingsOf(all []traffic.Diagnosis) (f findings) {
 // leading returns the index of the diagnosis for the headline, or -1. A broad crawl always has a few sites with findings.
 func leading(all []traffic.Diagnosis, requests int64) int {
 	var affected int64
-	first := slices.IndexFunc(all, func(d traffic.Diagnosis) bool { return len(d.Findings) > 0 })
+	first := slices.IndexFunc(all, hasTrouble)
 	for _, d := range all {
-		if len(d.Findings) > 0 {
+		if hasTrouble(d) {
 			affected += d.Requests
 		}
 	}
@@ -62,6 +69,10 @@ func leading(all []traffic.Diagnosis, requests int64) int {
 		return -1
 	}
 	return first
+}
+
+func hasTrouble(d traffic.Diagnosis) bool {
+	return len(d.Findings) > 0 && d.Findings[0].Kind != kindUncompressed
 }
 
 // headlineOfWork returns the headline of a working crawl if most requests are for working targets.
@@ -84,7 +95,7 @@ func headlineOfWork(all []traffic.Diagnosis, requests int64) (headline, lede str
 	case working == active:
 		return "The crawl is working", fmt.Sprintf("All %s targets have answered in the last minute.", grouped(active))
 	}
-	return "Most of the crawl is working", fmt.Sprintf("Of %s targets, %s had answers and no finding in the last minute.", grouped(active), grouped(working))
+	return "Most of the crawl is working", fmt.Sprintf("Of %s targets, %s had answers and no trouble in the last minute.", grouped(active), grouped(working))
 }
 
 func toneOf(s traffic.State) string {

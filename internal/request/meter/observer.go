@@ -10,8 +10,11 @@ import (
 // observer collects what the diagnosis needs to know about attempts. The zero value is ready.
 type observer struct {
 	mu      sync.Mutex
-	pending map[traffic.Observation]int64
+	pending map[traffic.Observation]sums // the keys have none
 }
+
+// sums are the numbers of equal observations.
+type sums struct{ count, uncompressed int64 }
 
 // Observes reports whether observations have a sink.
 func (m *Meter) Observes() bool { return m.outbox != nil }
@@ -38,10 +41,13 @@ func (o *observer) add(seen traffic.Observation) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.pending == nil {
-		o.pending = map[traffic.Observation]int64{}
+		o.pending = map[traffic.Observation]sums{}
 	}
-	if len(seen.Target) <= maxTarget && (len(o.pending) < maxPending || o.pending[seen] > 0) {
-		o.pending[seen]++
+	key := seen
+	key.UncompressedBytes = 0
+	sum, known := o.pending[key]
+	if len(seen.Target) <= maxTarget && (len(o.pending) < maxPending || known) {
+		o.pending[key] = sums{sum.count + 1, sum.uncompressed + seen.UncompressedBytes}
 	}
 }
 
@@ -50,10 +56,10 @@ func (o *observer) batches() (all []traffic.Batch) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	room := 0
-	for seen, count := range o.pending {
+	for seen, sum := range o.pending {
 		s := seen.Suspect
 		last := withRoom(&all, &room, len(seen.Target)+len(seen.Proxy)+len(seen.Host)+len(s.Title)+len(s.Text)+len(s.Redirect))
-		seen.Count = count
+		seen.Count, seen.UncompressedBytes = sum.count, sum.uncompressed
 		last.Observations = append(last.Observations, seen)
 	}
 	o.pending = nil

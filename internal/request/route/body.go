@@ -53,6 +53,7 @@ func (b *streamedBody) Read(p []byte) (n int, err error) {
 	cleanAfterPanic(func() { n, err = b.r.Read(p) }, b.x.abort)
 	b.setIdle(true)
 	b.unread.Add(-int64(n))
+	b.x.delivered.Add(int64(n))
 	if errors.Is(err, io.EOF) {
 		b.err = io.EOF
 		b.x.end(complete)

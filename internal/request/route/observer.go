@@ -22,6 +22,7 @@ type observer struct {
 	pages    blockpage.Watch
 	logins   meter.Logins
 	served   servedHosts
+	gateway  bool
 }
 
 // progress is how far an attempt has come.
@@ -85,6 +86,7 @@ func (o *observer) observeResponse(p *reply, suspect traffic.Suspect) {
 		Target: p.origin.Target, Proxy: p.attempt.Proxy, Result: result, Status: p.resp.StatusCode, Suspect: suspect,
 		Inspected: p.rules.Inspected, Host: o.served.note(p, result),
 		Credentials: p.origin.credentials, Session: p.origin.Session != "", Moved: moved || p.attempt.Verdict().MovedLink,
+		UncompressedBytes: p.uncompressedText(o.gateway),
 	})
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"sync/atomic"
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/request/blockpage"
@@ -27,6 +28,8 @@ type reply struct {
 	arrived time.Time
 	sample  *blockpage.Sample // of the body, or nil
 	failure *Error            // is set in place of resp, or beside it if its body has broken off
+
+	delivered atomic.Int64 // bytes of the body that the client has got
 
 	looked     bool        // the observer has compared it with other pages
 	last       bool        // the client gets it

@@ -187,6 +187,7 @@ func (x *transfer) deliver() (*http.Response, error) {
 		x.end(complete)
 		x.resp.Body = http.NoBody
 	default:
+		x.delivered.Store(int64(len(x.head)))
 		x.end(complete)
 		x.resp.Body = io.NopCloser(bytes.NewReader(x.head))
 	}
