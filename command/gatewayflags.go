@@ -114,7 +114,7 @@ func (f *gatewayFlags) readDenied(c *gateway.Config) error {
 			return fmt.Errorf("%s %s: %w", f.name("deny-file"), path, err)
 		}
 		if list.Warning != nil {
-			c.Logger.Warn("a deny list was read with a warning", "file", path, "problem", list.Warning)
+			c.Logger.Warn("reading a deny list", "file", path, "problem", list.Warning)
 		}
 		c.DenyLists = append(c.DenyLists, list)
 	}
