@@ -24,7 +24,8 @@ func namesCompression(values []string) bool {
 	for _, value := range values {
 		for item := range strings.SplitSeq(strings.ToLower(value), ",") {
 			coding, parameter, _ := strings.Cut(item, ";")
-			if coding = strings.TrimSpace(coding); coding != "" && coding != "identity" && !isZeroWeight(parameter) {
+			coding = strings.TrimSpace(coding)
+			if coding != "" && coding != "identity" && !isZeroWeight(parameter) {
 				return true
 			}
 		}
