@@ -193,10 +193,11 @@ func (v *Visit) addRefusal(a Answer, now time.Time) *refusal {
 	s, at := v.site, v.address(a.Proxy, now)
 	r := &refusal{
 		Refusal: Refusal{Proxy: a.Proxy, Lease: a.Lease, Kind: a.Kind, RetryAfter: a.RetryAfter, NeverServed: at.served == 0, Overloaded: a.Overloaded(), Limit: a.Spent.Limit},
-		scope:   v.scope, url: v.url, number: a.Number, at: now, address: at, cleared: a.Final && a.Kind == classify.Limited,
+		scope:   v.scope, url: v.url, number: a.Number, at: now, address: at,
 	}
 	r.Part = s.part
 	r.Inferred = v.isInferred(a)
+	r.cleared = a.Final && a.Kind == classify.Limited && !r.Inferred
 	r.keepsSession = v.keepsSession(r)
 	if v.Session && r.Inferred && a.isTooMany() { // the bar outlasts any hold, and a session does not move for one URL
 		r.retries = maxRetries

@@ -41,6 +41,7 @@ func stalls() []named {
 			c.answers = firstOf(accounts, c.answers)
 			c.sessions, c.login, c.workers, c.length = true, true, 2, 600
 		})},
+		{"throttled-posts", moving(0.5), badURLs(0.08, 10, refuse(429, "Retry-After", "600")).with(func(c *crawl) { c.posts, c.workers, c.length = true, 3, 600 })},
 		{"blocked-and-private", goal{ratio: 0.85, lost: 1}, private.with(func(c *crawl) { c.answers, c.workers, c.length = firstOf(blocked, private.answers), 3, 600 })},
 		{"polled-fail2ban", goal{ratio: 2, noBan: true}, crawl{answers: fail2ban(), url: onePage, workers: 4, proxies: 6, length: 300}},
 		{"maintenance", goal{ratio: 0.75}, crawl{answers: during(span{5, 6}, refuse(503, "Retry-After", "600")), proxies: 6, length: 60}},
