@@ -96,13 +96,13 @@ func TestSkippedRuleDeniesNothing(t *testing.T) {
 }
 
 func TestLinesThatDependOnTheKindOfList(t *testing.T) {
-	const list, hosts = "||ads.test^\n||ad.\na.test.\nb.test#why\n##.ad\n## hosts\n", "ads.test shop.ad a.test b.test"
+	const list, hosts = "||ads.test^\n||ad.\n||ad\na.test.\nb.test#why\n##.ad\n## hosts\n", "ads.test shop.ad a.test b.test"
 	if got, l := deniedOf(t, hosts, list), must(gateway.ReadDenyList([]byte(list))); got != hosts || l.Warning != nil {
 		t.Errorf("a list of hosts denies %q, with the warning %v", got, l.Warning)
 	}
 	const filters = list + "/banner.js\n"
 	got, l := deniedOf(t, hosts, filters), must(gateway.ReadDenyList([]byte(filters)))
-	if got != "ads.test" || !strings.Contains(fmt.Sprint(l.Warning), "skipped 5 ") {
+	if got != "ads.test" || !strings.Contains(fmt.Sprint(l.Warning), "skipped 6 ") {
 		t.Errorf("a filter list denies %q, with the warning %v", got, l.Warning)
 	}
 }

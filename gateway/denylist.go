@@ -88,7 +88,7 @@ func isFilter(line string) bool {
 }
 
 // isPartial reports whether a line that a list of hosts may have too is, among filters, about a part of a URL or of a page. There,
-// ||ad. is any host that begins so, and not the top-level domain.
+// ||ad and ||ad. are any host that begins so, and not the top-level domain.
 func isPartial(line string) bool {
 	word, _, _ := strings.Cut(strings.ReplaceAll(line, "\t", " "), " ")
 	switch {
@@ -97,7 +97,8 @@ func isPartial(line string) bool {
 	case word[0] == '#':
 		return strings.HasPrefix(strings.TrimLeft(word[1:], "@?$%"), "#")
 	}
-	return strings.Contains(word, "#") || strings.Trim(word, ".-_") != word
+	isPrefix := strings.HasPrefix(word, "||") && !strings.ContainsAny(word, ".^")
+	return isPrefix || strings.Contains(word, "#") || strings.Trim(word, ".-_") != word
 }
 
 // denies reports whether the gateway answers a host with 403.
