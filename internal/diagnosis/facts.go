@@ -22,6 +22,8 @@ type Facts struct {
 	Span   time.Duration
 	// LastAnswer is when the site has last answered through any proxy, with whatever status.
 	LastAnswer time.Time
+	// Reports reports whether a client has recently reported a page that it loaded through a tunnel.
+	Reports bool
 
 	// Healthy counts the proxies that can be leased, and Cooling those of them in cooldown for the target.
 	Healthy, Cooling int

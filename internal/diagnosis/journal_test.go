@@ -53,6 +53,28 @@ func TestWorkingNeedsEvidenceFromTheLastMinute(t *testing.T) {
 	})
 }
 
+func TestReportedPagesAreNotUnknown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		j, store := observedStore(t)
+		unknownAfter := func(c traffic.Counts) bool {
+			j.Add(traffic.Batch{Entries: []traffic.Entry{{Key: traffic.Key{Target: "shop.test", Proxy: "default/one"}, Counts: c}}})
+			return len(All(j, store)[0].Findings) > 0
+		}
+		tunnel := traffic.Counts{Requests: 1, Successes: 1, Tunneled: 1}
+		if !unknownAfter(tunnel) || unknownAfter(traffic.Counts{Reported: 1}) {
+			t.Error("the results must be unknown until a page is reported")
+		}
+		time.Sleep(2 * time.Minute)
+		if unknownAfter(tunnel) {
+			t.Error("the results are unknown while the next page of a slow crawl loads")
+		}
+		time.Sleep(troubleMemory)
+		if !unknownAfter(tunnel) {
+			t.Error("the results are known long after the last report")
+		}
+	})
+}
+
 func TestSummaryHasTheResponseTimeOfTheLastMinute(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		j, store := observedStore(t)

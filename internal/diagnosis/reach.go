@@ -60,10 +60,10 @@ func (f *Facts) flaky() finding {
 		"The fleet retries these requests, and keeps a slower pace only if that makes the failures rarer. Replace the proxies if this persists.")
 }
 
-// tunnels finds a crawl whose results the gateway cannot see.
+// tunnels finds a crawl whose results the gateway cannot see, and the client does not report.
 func (f *Facts) tunnels() finding {
 	m := f.Minute
-	if f.Tunneling == 0 || m.Tunneled < m.Successes-m.Tunneled {
+	if f.Tunneling == 0 || f.Reports || m.Tunneled < m.Successes-m.Tunneled {
 		return finding{}
 	}
 	one := found(traffic.Unknown, kindTunnels, "The results for "+f.site()+" are unknown",

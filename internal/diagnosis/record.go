@@ -55,6 +55,7 @@ type record struct {
 	suspectProxy string
 	status       int
 	oddAt        time.Time // of the latest odd status
+	reportedAt   time.Time // of the latest page that a client has reported from a tunnel
 
 	waiting    int
 	obstacles  []lease.NoMatch
@@ -158,6 +159,9 @@ func (r *record) hinder(why lease.NoMatch, now time.Time) {
 }
 
 func (r *record) count(e traffic.Entry, now time.Time) {
+	if e.Reported > 0 {
+		r.reportedAt = now
+	}
 	t := r.current()
 	if t.Counts = t.Plus(e.Counts); e.Proxy == "" {
 		return
@@ -264,6 +268,7 @@ func (r *record) facts(now time.Time) *Facts {
 		Suspect: r.suspect, Status: r.status, Odd: r.oddStatus(now), Waiting: r.waiting, Inspected: r.inspected, SuspectProxy: []Proxy{{Name: r.suspectProxy}},
 		Span: min(now.Sub(r.began), (slots-1)*slotLength+time.Duration(now.UnixNano()%int64(slotLength))),
 	}
+	f.Reports = now.Sub(r.reportedAt) <= troubleMemory
 	for _, t := range r.minute {
 		f.Minute = f.Minute.plus(t)
 	}
