@@ -102,7 +102,7 @@ func describeInspection(hosts []string) string {
 	case "":
 		return "inspecting no HTTPS: blocks are not detected, and each connection is pinned to one proxy"
 	case "*":
-		return "inspecting HTTPS to all hosts (--gateway-inspect changes that)"
+		return "inspecting HTTPS to all hosts, except from browsers (see --gateway-inspect)"
 	default:
 		return "inspecting HTTPS to " + list
 	}
@@ -119,7 +119,7 @@ func (c *commandRun) open(ctx context.Context, o runOptions) error {
 	if err != nil {
 		return err
 	}
-	c.standalone, c.pools = &standalone{process: p}, len(set.Pools) > 0
+	c.standalone, c.pools = &standalone{process: p, diagnoses: c.diagnose}, len(set.Pools) > 0
 	for k := range set.ProxySources {
 		c.sources = append(c.sources, k)
 	}

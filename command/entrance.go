@@ -13,8 +13,13 @@ import (
 	"github.com/proxyfleet/fleet/command/internal/child"
 	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/gateway"
+	"github.com/proxyfleet/fleet/internal/network/authority"
 	"github.com/proxyfleet/fleet/internal/network/destination"
+	"github.com/proxyfleet/fleet/traffic"
 )
+
+// spkiVariable holds what Chromium needs to trust the CA of a run. It is empty without inspection.
+const spkiVariable = "PROXYFLEET_SPKI"
 
 // entrance is how the command of a run reaches the gateway.
 type entrance struct {
@@ -42,10 +47,16 @@ func (c *commandRun) openEntrance() error {
 		c.say("ignoring %s: --direct names the hosts that need no proxy", strings.Join(found, " and "))
 	}
 	c.environment = c.withLogin(inherited, &config.Ports[0], direct).Set(c.apiServer.URL(), cli.ServerVariable)
+	c.environment = c.environment.Set(authority.SPKI(config.CA), spkiVariable)
 	if len(config.Inspect) == 0 {
 		return nil
 	}
 	return c.shareRoots(config)
+}
+
+// diagnose returns the diagnoses for the status page and the API.
+func (c *commandRun) diagnose() []traffic.Diagnosis {
+	return c.relays.revise(c.service.Traffic().Summary().Targets, c.service.Diagnoses())
 }
 
 // withLogin returns an environment with the URL of a port, and with the token if there is one.

@@ -19,6 +19,8 @@ const (
 	kindTunnels  = "tunnels" // of the finding that a server has for relayed traffic
 	tunnelAdvice = "Close connections more often, because each connection is pinned to one proxy."
 	trustAdvice  = "Make the client trust the file in $SSL_CERT_FILE, or run with --gateway-inspect off, which disables block detection for HTTPS."
+	// trustArgument makes Chromium trust the CA of the run.
+	trustArgument = "--ignore-certificate-errors-spki-list=$" + spkiVariable
 )
 
 // relays knows why traffic of a command is not inspected, and gives advice that works in a run.
@@ -42,7 +44,7 @@ func newRelays(c *gateway.Config, say func(string, ...any)) *relays {
 	}
 }
 
-// note keeps an obstacle, and warns of the first one of each kind that costs a request.
+// note keeps an obstacle, and warns of the first one of each kind that costs requests or pages.
 func (r *relays) note(o gateway.Obstacle) {
 	if !r.keep(o) {
 		return
@@ -52,29 +54,71 @@ func (r *relays) note(o gateway.Obstacle) {
 		r.say("warning: a client of %s rejects the CA of this run\nmake it trust $SSL_CERT_FILE, or use --gateway-inspect off", o.Host)
 	case gateway.ObstacleProtocol:
 		r.say("warning: %s cannot be inspected:\n%s", o.Host, o.Reason)
-	case gateway.ObstacleBrowser, gateway.ObstacleHangUp:
+	case gateway.ObstacleBrowser:
+		host := hostOf(o)
+		r.say("warning: a browser's HTTPS to %s passes through without inspection\n"+
+			"the fleet sees no refusals there, and each connection stays on one proxy\n"+
+			"to inspect it, run with %s\nand launch Chromium with %s\n"+
+			"or let the script take turns and report its pages: see docs/guides/browsers.md",
+			host, cmp.Or(inspectFlag(o.Target), "--gateway-inspect "+host), trustArgument)
+	case gateway.ObstacleHangUp:
 	}
 }
 
-// keep reports whether an obstacle is the first of its kind.
+func hostOf(o gateway.Obstacle) string {
+	host, _, _ := net.SplitHostPort(o.Host)
+	return host
+}
+
+// keep reports whether an obstacle is the first of its kind. A browser that calls its maker, or takes turns, does not count.
 func (r *relays) keep(o gateway.Obstacle) (first bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if earlier, ok := r.obstacles[o.Target]; earlier.Kind == gateway.ObstacleHangUp || !ok && len(r.obstacles) < maxRelayed {
 		r.obstacles[o.Target] = o
 	}
-	if host, _, _ := net.SplitHostPort(o.Host); o.Kind == gateway.ObstacleBrowser && !destination.IsBrowserService(host) {
+	if o.Kind == gateway.ObstacleBrowser {
+		if destination.IsBrowserService(hostOf(o)) {
+			return false
+		}
 		r.crawled = cmp.Or(r.crawled, o.Target)
+		if o.TakesTurns {
+			return false
+		}
 	}
 	first = !r.said[o.Kind]
 	r.said[o.Kind] = true
 	return first
 }
 
+// revise gives each target the finding about tunnels that the summary has for it, or none.
+func (r *relays) revise(targets []traffic.Row, diagnoses []traffic.Diagnosis) (all []traffic.Diagnosis) {
+	rows := make(map[string]traffic.Counts, len(targets))
+	for _, t := range targets {
+		rows[t.Name] = t.Total
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, d := range diagnoses {
+		d.Findings = slices.Clone(d.Findings)
+		switch i := slices.IndexFunc(d.Findings, isTunnels); {
+		case i < 0:
+		case r.needsNoAdvice(traffic.Row{Name: d.Target, Total: rows[d.Target]}, targets):
+			d.Findings = slices.Delete(d.Findings, i, i+1)
+		default:
+			d.Findings[i] = r.finding(d.Target)
+		}
+		all = append(all, d)
+	}
+	return all
+}
+
+func isTunnels(f traffic.Finding) bool { return f.Kind == kindTunnels }
+
 // explain replaces the findings about tunnels, whose remedy is that of a server, by one for each cause. It names the busiest target.
 func (r *relays) explain(targets []traffic.Row, diagnoses []traffic.Diagnosis) (all []traffic.Diagnosis) {
 	for _, d := range diagnoses {
-		d.Findings = slices.DeleteFunc(slices.Clone(d.Findings), func(f traffic.Finding) bool { return f.Kind == kindTunnels })
+		d.Findings = slices.DeleteFunc(slices.Clone(d.Findings), isTunnels)
 		all = append(all, d)
 	}
 	r.mu.Lock()
@@ -111,7 +155,7 @@ func (r *relays) finding(target string) traffic.Finding {
 	switch o := r.obstacles[target]; {
 	case o.Kind == gateway.ObstacleBrowser:
 		f.Evidence = "The client has a browser's TLS fingerprint, which inspection would change."
-		f.Remedy = "Report blocks to the gateway yourself, or make the client trust the first certificate in $SSL_CERT_FILE and enable inspection for this site."
+		f.Remedy = "Take turns and report each page to the gateway. Or launch Chromium with " + trustArgument + ", and inspect this site."
 		if !r.askLogin {
 			f.Evidence += " A browser sends the session of a context only with --gateway-ask-login."
 		}
@@ -161,7 +205,8 @@ func (r *relays) warnOfHangUps(targets []traffic.Row) {
 		asked := func(t traffic.Row) bool { return t.Name == target || t.Name == traffic.Other }
 		if o.Kind == gateway.ObstacleHangUp && !r.said[gateway.ObstacleCA] && !slices.ContainsFunc(targets, asked) {
 			r.say("warning: a client of %s has hung up before its first request\n"+
-				"if it rejects the CA of this run, make it trust $SSL_CERT_FILE,\nor use --gateway-inspect off", o.Host)
+				"if it rejects the CA of this run, make it trust $SSL_CERT_FILE,\nlaunch Chromium with %s,\nor use --gateway-inspect off",
+				o.Host, trustArgument)
 			return
 		}
 	}

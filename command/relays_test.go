@@ -48,3 +48,42 @@ func TestHangUpMattersOnlyWithoutRequests(t *testing.T) {
 		}
 	}
 }
+
+func TestBrowserIsNamedOnceUnlessItTakesTurns(t *testing.T) {
+	var said []string
+	r := newRelays(&gateway.Config{Inspect: []string{"*"}}, func(format string, args ...any) { said = append(said, fmt.Sprintf(format, args...)) })
+	for _, o := range []gateway.Obstacle{
+		{Host: "accounts.google.com:443", Target: "google.com"}, {Host: "www.a.test:443", Target: "a.test", TakesTurns: true},
+		{Host: "www.b.test:443", Target: "b.test"}, {Host: "www.c.test:443", Target: "c.test"},
+	} {
+		o.Kind = gateway.ObstacleBrowser
+		r.note(o)
+	}
+	if len(said) != 1 || !strings.Contains(said[0], inspectFlag("b.test")) || !strings.Contains(said[0], trustArgument) {
+		t.Errorf("the warnings are %q", said)
+	}
+}
+
+func TestStatusPageAndSummaryAgreeOnTunnels(t *testing.T) {
+	for reported, want := range []int{1, 0} {
+		r := newRelays(&gateway.Config{Inspect: []string{"*"}}, func(string, ...any) {})
+		targets := []traffic.Row{
+			{Name: "shop.test", Total: traffic.Counts{Tunneled: 1, Reported: int64(reported)}}, {Name: "cdn.test", Total: traffic.Counts{Tunneled: 9}},
+		}
+		var diagnoses []traffic.Diagnosis
+		for _, row := range targets {
+			r.note(gateway.Obstacle{Kind: gateway.ObstacleBrowser, Host: row.Name + ":443", Target: row.Name})
+			diagnoses = append(diagnoses, traffic.Diagnosis{Target: row.Name, Findings: []traffic.Finding{{Kind: kindTunnels}}})
+		}
+		findings := func(all []traffic.Diagnosis) (found []traffic.Finding) {
+			for _, d := range all {
+				found = append(found, d.Findings...)
+			}
+			return found
+		}
+		page, summary := findings(r.revise(targets, diagnoses)), findings(r.explain(targets, diagnoses))
+		if len(page) != want || !slices.Equal(page, summary) {
+			t.Errorf("with %d reported pages, the status page has %v, and the summary %v", reported, page, summary)
+		}
+	}
+}

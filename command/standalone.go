@@ -9,6 +9,7 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/manifest"
 	"github.com/proxyfleet/fleet/service"
+	"github.com/proxyfleet/fleet/traffic"
 )
 
 // standalone is the server of a fleet on one machine: a service over documents, a state file and a lease file.
@@ -17,6 +18,8 @@ type standalone struct {
 	leaseLog lease.Log // replaces the lease file unless it is nil
 	inMemory bool      // there is no state file, and a lease file only if --leases names one
 	service  *service.Service
+
+	diagnoses func() []traffic.Diagnosis // for the API; nil for those of the service
 }
 
 // openStandalone makes the parts and applies the documents. The steps that only read come first, so that a refused start has
@@ -61,6 +64,7 @@ func openWithDocuments(ctx context.Context, o runOptions, log *slog.Logger) (*pr
 func (s *standalone) open(ctx context.Context, set *manifest.Set) (err error) {
 	o, c := s.options, s.serviceConfig(set)
 	c.StateFile, c.LeaseFile, c.ProviderDir = o.statePath(), o.leasesPath(), o.providerDir()
+	c.API.Diagnoses = s.diagnoses
 	if s.inMemory {
 		c.StateFile, c.LeaseFile, c.ProviderDir = "", o.leases, ""
 	}

@@ -21,6 +21,7 @@ type inspection struct {
 	user       user
 	exemptions *exemptions
 	browser    bool
+	takesTurns bool // it is known only of a browser that is relayed
 	choice     bool // the ClientHello offers several protocols
 	certified  bool // the client has presented a certificate
 	http2      bool
@@ -103,7 +104,7 @@ func (in *inspection) warn(reason string) {
 func (in *inspection) tell(kind ObstacleKind, reason string) bool {
 	listener := in.exemptions.listener
 	if listener != nil {
-		listener(Obstacle{Kind: kind, Host: in.site().String(), Target: strings.Clone(in.user.target), Reason: reason})
+		listener(Obstacle{Kind: kind, Host: in.site().String(), Target: strings.Clone(in.user.target), Reason: reason, TakesTurns: in.takesTurns})
 	}
 	return listener != nil
 }

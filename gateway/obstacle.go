@@ -7,6 +7,9 @@ type Obstacle struct {
 	Host, Target string
 	// Reason is a clause for people. It is set for [ObstacleProtocol].
 	Reason string
+	// TakesTurns reports whether the client's session has asked for a turn, as one does that reports its pages. It is set for
+	// [ObstacleBrowser].
+	TakesTurns bool
 }
 
 // ObstacleKind classifies an [Obstacle]. More kinds may be added.

@@ -146,7 +146,7 @@ func (s *Service) newHandler() (http.Handler, error) {
 	api.Name, api.Proxies, api.Ready = s.cfg.Fleet, s.cfg.Store, s.Ready
 	api.Leases, api.ActiveLeases, api.Cooldowns = leases, leases.Counts, leases.Cooldowns
 	api.OpenLeases = leases.OpenLeases
-	api.Targets, api.Diagnoses = leases.Targets, s.Diagnoses
+	api.Targets = leases.Targets
 	api.Explain, api.Providers = explain(s.fleet), s.monitor.Results
 	api.Sweeper, api.Held = pausableSweeper{s.collector, &s.changes}, s.collector.heldBack
 	api.Recorder, api.Logger, api.TracerProvider = s.metrics, s.cfg.Logger, s.cfg.TracerProvider
@@ -155,6 +155,9 @@ func (s *Service) newHandler() (http.Handler, error) {
 	api.Pools, api.ProxySources = s.listPools, s.ProxySources
 	if api.Name == unnamed {
 		api.Name = ""
+	}
+	if api.Diagnoses == nil {
+		api.Diagnoses = s.Diagnoses
 	}
 	if api.Ending == nil {
 		api.Ending = s.ending

@@ -99,7 +99,8 @@ type Config struct {
 
 	// API configures [Service.Handler]; most programs set only its Token. The service sets the fields that connect the API to
 	// the fleet, the log, the spans and the metrics. Ready is a further condition of [Service.Ready]. Backup defaults to a copy
-	// of StateFile, and Ending to the end of [Service.Run]. Warnings adds to those of the fleet. Traffic defaults to a new ledger.
+	// of StateFile, Diagnoses to [Service.Diagnoses], and Ending to the end of [Service.Run]. Warnings adds to those of the fleet.
+	// Traffic defaults to a new ledger.
 	API discovery.Config
 	// Metrics has the series of the fleet from [New] until [Service.Close]. It takes one service at a time. Defaults to new
 	// metrics with a registry of their own.

@@ -4,9 +4,11 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"encoding/base64"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -108,4 +110,18 @@ func PEM(certificates ...[]byte) string {
 		text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})...)
 	}
 	return string(text)
+}
+
+// SPKI returns the hash of the public key of a CA, as Chromium's --ignore-certificate-errors-spki-list takes it, or "" if there is
+// no valid certificate. Chromium looks for the key in the chain that a server sends, so [Authority] sends the CA too.
+func SPKI(ca tls.Certificate) string {
+	if len(ca.Certificate) == 0 {
+		return ""
+	}
+	certificate, err := x509.ParseCertificate(ca.Certificate[0])
+	if err != nil {
+		return ""
+	}
+	sum := sha256.Sum256(certificate.RawSubjectPublicKeyInfo)
+	return base64.StdEncoding.EncodeToString(sum[:])
 }
