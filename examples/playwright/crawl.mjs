@@ -2,18 +2,21 @@
 //
 //   proxyfleet run --proxies proxies.txt --gateway-ask-login -- node crawl.mjs URL...
 //
-// Each context is a session of the gateway, so a page and all its parts come from one address.
+// Each context is a session of the gateway, so a page and all that it downloads come from one address.
 import { randomUUID } from 'node:crypto';
 import { chromium } from 'playwright-core';
+import { Assets } from './assets.mjs';
 
 const workers = 2;
 const attempts = (outcome) => (outcome === 'rate_limited' ? 20 : 4); // for each page; the gateway needs some 429s to learn a pace
 const reports = { 403: 'banned', 429: 'rate_limited' };
+const assets = new Assets(64 * 1024 * 1024); // bytes
 
 const gateway = new URL(process.env.https_proxy);
 const browser = await chromium.launch({
   executablePath: process.env.CHROMIUM, // or Playwright's own, if this is not set
   proxy: { server: gateway.origin }, // on a desktop, Chromium ignores https_proxy
+  args: [`--ignore-certificate-errors-spki-list=${process.env.PROXYFLEET_SPKI ?? ''}`], // for the sites of --gateway-inspect
 });
 
 async function newSession() {
@@ -25,6 +28,7 @@ async function newSession() {
     },
   });
   context.setDefaultTimeout(90_000); // the gateway waits up to a minute for a free proxy
+  await assets.share(context);
   return context.newPage();
 }
 

@@ -26,9 +26,6 @@ var (
 // browserBurst is the documents that an address gets at once, and assetsPerPage the images of each.
 const browserBurst, assetsPerPage = 3, 30
 
-// trustRun is the start of a script that makes [user.chromium] trust the CA of its run.
-const trustRun = `export SPKI=$(openssl x509 -in "$SSL_CERT_FILE" -pubkey -noout | openssl pkey -pubin -outform der | openssl dgst -sha256 -binary | base64)`
-
 // browserLimit is a site that limits the documents of each address, and not their images.
 type browserLimit struct{ addresses, perMinute int }
 
@@ -75,7 +72,7 @@ func startBrowsers(t testing.TB, limit browserLimit, length time.Duration) map[s
 		c := browserCrawl{user: shared, log: filepath.Join(t.TempDir(), "access.log"), pages: int(limit.allows(length))}
 		port := realproxy.Nginx(t, w.Certificate(), shopDirectives(c.log, hosts[1:]),
 			fmt.Sprintf("limit_req_zone $binary_remote_addr zone=address:1m rate=%dr/m;", limit.perMinute), "log_format brief '$msec $status $request_uri';")
-		command := []string{"sh", "-c", trustRun + `; exec node "$@"`, "sh", example}
+		command := []string{"node", example}
 		for i := range c.pages {
 			command = append(command, fmt.Sprintf("https://%s:%d/p/%d", hosts[0], port, i))
 		}

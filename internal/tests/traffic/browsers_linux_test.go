@@ -1,10 +1,6 @@
 package traffic
 
 import (
-	"crypto/sha256"
-	"crypto/x509"
-	"encoding/base64"
-	"encoding/pem"
 	"fmt"
 	"net/http"
 	"os"
@@ -12,20 +8,29 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/proxyfleet/fleet/internal/network/authority"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/internal/testbed/world"
 )
 
-// chromium returns a script that starts Chromium without its background traffic. It trusts the sites, and the key in $SPKI.
+// chromium returns a script that starts Chromium without its background traffic. It trusts the sites, and the keys that its
+// arguments name.
 func (u *user) chromium() string {
-	block, _ := pem.Decode([]byte(u.world.CA))
-	ca, err := x509.ParseCertificate(block.Bytes)
-	testenv.Check(u, err)
-	hash := sha256.Sum256(ca.RawSubjectPublicKeyInfo)
-	path := u.world.Write("chromium", fmt.Sprintf(`#!/bin/sh
+	return u.browser("chromium", "chromium", `for arg; do
+	shift
+	case $arg in --ignore-certificate-errors-spki-list=*) keys=${arg#*=} ;; *) set -- "$@" "$arg" ;; esac
+done
+set -- "$@" --ignore-certificate-errors-spki-list=`+authority.SPKI(u.world.Certificate())+`,"$keys"`)
+}
+
+// browser returns a script that runs some lines, and then starts a build of Chromium without its background traffic.
+func (u *user) browser(name, program, lines string) string {
+	path := u.world.Write(name, fmt.Sprintf(`#!/bin/sh
+%s
+[ "$(id -u)" != 0 ] || set -- "$@" --no-sandbox
 exec %s "$@" --disable-gpu --disable-quic --no-first-run --disable-background-networking --disable-component-update --disable-sync \
-	--host-resolver-rules='MAP * ~NOTFOUND, EXCLUDE 127.0.0.1' --ignore-certificate-errors-spki-list=%s,"$SPKI"
-`, testenv.Installed(u, "chromium", "chromium"), base64.StdEncoding.EncodeToString(hash[:])))
+	--host-resolver-rules='MAP * ~NOTFOUND, EXCLUDE 127.0.0.1'
+`, lines, testenv.Installed(u, program, program)))
 	testenv.Check(u, os.Chmod(path, 0o700))
 	return path
 }
@@ -41,15 +46,16 @@ func testSelenium(u *user) {
 	u.world.Sites.SetHTML(world.Host(0), pageWithParts)
 	u.env = append(u.env, "CHROMIUM="+u.chromium(), "CHROMEDRIVER="+testenv.Installed(u, "chromedriver", "chromium-driver"))
 	client := []string{testenv.Python(u, "selenium"), u.clients(), "selenium", pages(1, 1)[0]}
-	if got := u.finish(u.start(append([]string{"--"}, client...)...), 0, `--gateway-ask-login`, `--gateway-inspect '\*\.site\d\.test'`); got != "page /0\n" {
+	if got := u.finish(u.start(append([]string{"--"}, client...)...), 0, `--gateway-ask-login`,
+		`(?s)warning: .*--gateway-inspect '\*\.site0\.test'.*PROXYFLEET_SPKI.*SITE .*--gateway-inspect '\*\.site\d\.test'`); got != "page /0\n" {
 		u.Errorf("the title is %q", got)
 	}
-	j := u.start(append([]string{"--gateway-inspect", "*.site0.test", "--", "sh", "-c", trustRun + `; exec "$@"`, "sh"}, client...)...)
+	j := u.start(append([]string{"--gateway-inspect", "*.site0.test", "--"}, client...)...)
 	if got := u.finish(j, 0, `\nsite0.test +1 +0 +0 `); got != "page /0\n" {
 		u.Errorf("with inspection the title is %q", got)
 	}
 	u.env = append(u.env, "XDG_CURRENT_DESKTOP=GNOME") // where Chromium ignores the variables, as on macOS and Windows
-	j = u.start(append([]string{"--insecure-no-token", "--gateway-user", "session=me", "--gateway-inspect", "*.site0.test", "--", "sh", "-c", trustRun + `; exec "$@"`, "sh"}, client...)...)
+	j = u.start(append([]string{"--insecure-no-token", "--gateway-user", "session=me", "--gateway-inspect", "*.site0.test", "--"}, client...)...)
 	if got := u.finish(j, 0, `\nsite0.test +1 +0 +0 `); got != "page /0\n" {
 		u.Errorf("with --proxy-server the title is %q", got)
 	}
@@ -62,7 +68,11 @@ func testPlaywright(u *user) {
 	u.world.Sites.Limit(world.Host(0), threePages())
 	u.env = append(u.env, "CHROMIUM="+u.chromium(), "XDG_CURRENT_DESKTOP=GNOME") // where Chromium ignores the variables
 	crawl := []string{"sh", "-c", `node "$@" && "$0" get targets -o json`, string(u.program), filepath.Join(dir, "crawl.mjs")}
-	output := u.finish(u.startWhenHealthy([]string{"--gateway-ask-login"}, append(crawl, pages(20, 1)...)...), 0)
+	j := u.startWhenHealthy([]string{"--gateway-ask-login"}, append(crawl, pages(20, 1)...)...)
+	output := u.finish(j, 0)
+	if strings.Contains(output+j.stderr.String(), "--gateway-inspect '") {
+		u.Errorf("the run or its API advises inspection to a browser that reports:\n%s%s", output, &j.stderr)
+	}
 	if reported := regexp.MustCompile(`"rateLimits": *[1-9]`); strings.Count(output, "200 https://") != 20 || !reported.MatchString(output) {
 		u.Errorf("got:\n%s", output)
 	}
