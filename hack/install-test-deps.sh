@@ -31,6 +31,7 @@ need promtool prometheus
 need cloud-init cloud-init
 need isoinfo genisoimage
 need chromium chromium
+need chromium-headless-shell chromium-headless-shell
 need chromedriver chromium-driver
 need curl curl
 need jq jq

@@ -7,7 +7,7 @@ WALKTEST = WALK=$(or $(WALK),$(1)) GOGC=400 CGO_ENABLED=0 $(SLOWTEST) -trimpath
 
 SLOW = slow-mutants slow-walk slow-sweeps slow-controller slow-pools slow-lanes slow-leases slow-hosts slow-sessions slow-tables slow-files slow-crashes slow-kills slow-gcp \
 	slow-backends slow-lease-kills slow-valkey slow-leaders slow-outages slow-vms slow-kvm slow-kvm2 slow-guest slow-backend-guests \
-	slow-release slow-operator slow-newest slow-crawlee slow-scale
+	slow-release slow-operator slow-newest slow-crawlee slow-browsers slow-scale
 .PHONY: $(SLOW) list-slow
 
 # The scheduled workflow makes a job of each.
@@ -54,6 +54,10 @@ slow-tables:
 # npm installs more than 100 packages for it.
 slow-crawlee:
 	CRAWLEE=1 $(SLOWTEST) -run '^Test(CatchDirect)$$' ./internal/tests/traffic
+
+# Likewise.
+slow-browsers:
+	BROWSERS=1 $(SLOWTEST) -run '^Test(BrowserGuideWithNode)$$' ./internal/tests/traffic
 
 slow-files:
 	$(KILLTEST) -run '^Test(Killed|KilledWhileItMakesTheFile|PowerLoss)$$' ./store/bolt ./lease/boltlog

@@ -1,0 +1,135 @@
+package traffic
+
+import (
+	"fmt"
+	"net/http"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
+	"github.com/proxyfleet/fleet/internal/testbed/world"
+)
+
+// Scripts that know nothing of proxyfleet, with a place for the guide's line. They print the title of each page, or the error.
+const (
+	plainNode = `%s
+%s
+const page = await browser.newPage();
+page.setDefaultTimeout(90_000);
+for (const url of process.argv.slice(2)) console.log(await page.goto(url).then(() => page.title(), (error) => error.message));
+await browser.close();`
+
+	plainSelenium = `import os, sys
+from selenium import webdriver
+options = webdriver.ChromeOptions()
+options.add_argument("--headless")
+options.binary_location = os.environ["CHROMIUM"]
+%s
+with webdriver.Chrome(options=options) as driver:
+    for url in sys.argv[1:]:
+        driver.get(url)
+        print(driver.title if driver.current_url == url and driver.title.startswith("page") else driver.page_source)`
+
+	reportingPuppeteer = `import puppeteer from 'puppeteer';
+%s
+const browser = await puppeteer.launch({ executablePath: process.env.CHROMIUM });
+for (const url of process.argv.slice(2)) console.log(await load(browser, url));
+await browser.close();`
+)
+
+// guidePages is more than two addresses get.
+const guidePages = 8
+
+// guideBlock returns the first block of code in the guide that contains some text.
+func guideBlock(t testing.TB, text string) string {
+	guide, err := os.ReadFile("../../../docs/guides/browsers.md")
+	testenv.Check(t, err)
+	for _, block := range regexp.MustCompile("(?s)```\\w+\n(.*?)```").FindAllStringSubmatch(string(guide), -1) {
+		if strings.Contains(block[1], text) {
+			return block[1]
+		}
+	}
+	t.Fatalf("the guide has no code with %q", text)
+	return ""
+}
+
+// With the guide's text, Selenium gets all pages at a limit.
+func TestBrowserGuideWithSelenium(t *testing.T) {
+	u := newGuideUser(t, world.Build(t))
+	testenv.Installed(t, "chromedriver", "chromium-driver")
+	u.env = append(u.env, "CHROMIUM="+u.browser("plain", "chromium", ""))
+	u.crawlInspected(testenv.Python(t, "selenium"), u.world.Write("crawl.py", fmt.Sprintf(plainSelenium, guideBlock(t, `os.environ["PROXYFLEET_SPKI"]`))))
+}
+
+// So do Playwright and Puppeteer, with the browsers that they find in the home directory.
+func TestBrowserGuideWithNode(t *testing.T) {
+	if os.Getenv("BROWSERS") == "" {
+		t.Skip("set BROWSERS=1 to install Playwright and Puppeteer")
+	}
+	program, dir := world.Build(t), npmInstall(t, "testdata/browsers")
+	script := func(t *testing.T, format string, parts ...any) string {
+		path := filepath.Join(dir, filepath.Base(t.Name())+".mjs")
+		testenv.Check(t, os.WriteFile(path, fmt.Appendf(nil, format, parts...), 0o600))
+		return path
+	}
+	for name, tool := range map[string]struct{ imports, launch string }{
+		"playwright": {"import { chromium } from 'playwright';", "chromium.launch({ args"},
+		"puppeteer":  {"import puppeteer from 'puppeteer';", "puppeteer.launch({ args"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			u := newGuideUser(t, program)
+			install := exec.CommandContext(t.Context(), "node", filepath.Join(dir, "install.mjs"),
+				u.browser("shell", "chromium-headless-shell", ""), u.browser("plain", "chromium", ""))
+			install.Env = u.env
+			if output, err := install.CombinedOutput(); err != nil {
+				t.Fatalf("%v:\n%s", err, output)
+			}
+			u.crawlInspected("node", script(t, plainNode, tool.imports, guideBlock(t, tool.launch)))
+		})
+	}
+	t.Run("reports", func(t *testing.T) {
+		u := newGuideUser(t, program)
+		u.env = append(u.env, "CHROMIUM="+u.chromium())
+		command := []string{"node", script(t, reportingPuppeteer, guideBlock(t, "function load("))}
+		u.checkGuidePages(u.startWhenHealthy([]string{"--gateway-ask-login"}, append(command, pages(guidePages, 1)...)...))
+	})
+}
+
+// newGuideUser returns a user of a site that gives each address three pages. One of the proxies has had them already.
+func newGuideUser(t *testing.T, program world.Program) *user {
+	u := newUser(t, program, 5)
+	u.world.Sites.SetHTML(world.Host(0), func(path string) string { return "<title>page " + path + `</title><link rel="icon" href="data:,">` })
+	u.world.Sites.Limit(world.Host(0), threePages())
+	spent, err := url.Parse(u.proxies[0].URL)
+	testenv.Check(t, err)
+	spent.User = url.UserPassword("ann", "sesame")
+	client := &http.Client{Transport: &http.Transport{Proxy: http.ProxyURL(spent), DisableKeepAlives: true}}
+	for range threePages().Burst {
+		_, err := world.Get(t.Context(), client, "http://"+world.Host(0)+"/")
+		testenv.Check(t, err)
+	}
+	return u
+}
+
+// crawlInspected ends its crawl at a site that passes through, and that the browser must go on distrusting.
+func (u *user) crawlInspected(command ...string) {
+	command = slices.Concat(command, pages(guidePages, 1), []string{"https://" + world.Host(1) + "/"})
+	output := u.checkGuidePages(u.startWhenHealthy([]string{"--gateway-inspect", "*." + world.Host(0)}, command...))
+	if !strings.Contains(output, "ERR_CERT_AUTHORITY_INVALID") {
+		u.Errorf("the browser has not refused the site that passes through:\n%s", output)
+	}
+}
+
+func (u *user) checkGuidePages(j *job) (output string) {
+	output = u.finish(j, 0, fmt.Sprintf(`\n%s +%d +[1-9]`, world.Host(0), guidePages))
+	if got := strings.Count(output, "page /"); got != guidePages || strings.Contains(j.stderr.String(), "warning") {
+		u.Errorf("%d of %d pages have arrived, or the run has warned:\n%s%s", got, guidePages, output, &j.stderr)
+	}
+	return output
+}
