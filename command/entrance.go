@@ -18,7 +18,7 @@ import (
 	"github.com/proxyfleet/fleet/traffic"
 )
 
-// spkiVariable holds what Chromium needs to trust the CA of a run. It is empty without inspection.
+// spkiVariable holds what Chromium needs to trust the CA that a run has generated. It is empty if there is none.
 const spkiVariable = "PROXYFLEET_SPKI"
 
 // entrance is how the command of a run reaches the gateway.
@@ -47,7 +47,11 @@ func (c *commandRun) openEntrance() error {
 		c.say("ignoring %s: --direct names the hosts that need no proxy", strings.Join(found, " and "))
 	}
 	c.environment = c.withLogin(inherited, &config.Ports[0], direct).Set(c.apiServer.URL(), cli.ServerVariable)
-	c.environment = c.environment.Set(authority.SPKI(config.CA), spkiVariable)
+	var spki string
+	if c.options.gateway.inspect.certFile == "" { // Chromium would accept any chain with that certificate, which a proxy may know
+		spki = authority.SPKI(config.CA)
+	}
+	c.environment = c.environment.Set(spki, spkiVariable)
 	if len(config.Inspect) == 0 {
 		return nil
 	}

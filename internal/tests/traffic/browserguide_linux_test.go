@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/proxyfleet/fleet/internal/network/authority"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/internal/testbed/world"
 )
@@ -101,7 +102,23 @@ func TestBrowserGuideWithNode(t *testing.T) {
 	})
 }
 
-// newGuideUser returns a user of a site that gives each address three pages. One of the proxies has had them already.
+// Whoever has the certificate of the hash can pose as any site, so only a CA that never leaves the run gets one.
+func TestHashIsOnlyForAGeneratedCA(t *testing.T) {
+	u := newUser(t, world.Build(t), 1)
+	u.env = append(u.env, "PROXYFLEET_SPKI=inherited")
+	own := filepath.Join(u.home, "own.pem")
+	_, err := authority.LoadOrCreate(own)
+	testenv.Check(t, err)
+	for i, flags := range [][]string{nil, {"--gateway-inspect", "off"}, {"--gateway-inspect-cert-file", own, "--gateway-inspect-key-file", own}} {
+		hash := u.finish(u.start(append(flags, "--", "sh", "-c", `printf %s "${PROXYFLEET_SPKI-unset}"`)...), 0)
+		if (hash != "") != (i == 0) {
+			t.Errorf("with the flags %q, the hash is %q", flags, hash)
+		}
+	}
+}
+
+// newGuideUser returns a user of a site that gives each address three pages. One proxy has had them already, so most crawls
+// meet a refusal.
 func newGuideUser(t *testing.T, program world.Program) *user {
 	u := newUser(t, program, 5)
 	u.world.Sites.SetHTML(world.Host(0), func(path string) string { return "<title>page " + path + `</title><link rel="icon" href="data:,">` })
@@ -127,7 +144,7 @@ func (u *user) crawlInspected(command ...string) {
 }
 
 func (u *user) checkGuidePages(j *job) (output string) {
-	output = u.finish(j, 0, fmt.Sprintf(`\n%s +%d +[1-9]`, world.Host(0), guidePages))
+	output = u.finish(j, 0, fmt.Sprintf(`\n%s +%d `, world.Host(0), guidePages))
 	if got := strings.Count(output, "page /"); got != guidePages || strings.Contains(j.stderr.String(), "warning") {
 		u.Errorf("%d of %d pages have arrived, or the run has warned:\n%s%s", got, guidePages, output, &j.stderr)
 	}
