@@ -50,6 +50,8 @@ func (c *commandRun) openEntrance() error {
 	var spki string
 	if c.options.gateway.inspect.certFile == "" { // Chromium would accept any chain with that certificate, which a proxy may know
 		spki = authority.SPKI(config.CA)
+	} else {
+		c.relays.trust = trustByImport
 	}
 	c.environment = c.environment.Set(spki, spkiVariable)
 	if len(config.Inspect) == 0 {

@@ -20,7 +20,9 @@ const (
 	tunnelAdvice = "Close connections more often, because each connection is pinned to one proxy."
 	trustAdvice  = "Make the client trust the file in $SSL_CERT_FILE, or run with --gateway-inspect off, which disables block detection for HTTPS."
 	// trustArgument makes Chromium trust the CA of the run.
-	trustArgument = "--ignore-certificate-errors-spki-list=$" + spkiVariable
+	trustArgument   = "--ignore-certificate-errors-spki-list=$" + spkiVariable
+	trustByArgument = "launch Chromium with " + trustArgument
+	trustByImport   = "import the certificate of --gateway-inspect-cert-file into the browser"
 )
 
 // relays knows why traffic of a command is not inspected, and gives advice that works in a run.
@@ -28,6 +30,7 @@ type relays struct {
 	inspect  []string
 	excepted destination.Hosts
 	askLogin bool
+	trust    string // what lets Chromium trust the CA
 	say      func(format string, args ...any)
 
 	mu        sync.Mutex
@@ -39,7 +42,7 @@ type relays struct {
 func newRelays(c *gateway.Config, say func(string, ...any)) *relays {
 	excepted, _ := destination.ParseHosts("", c.NoInspect)
 	return &relays{
-		inspect: c.Inspect, excepted: excepted, askLogin: c.AskLogin || c.Tokens != nil, say: say,
+		inspect: c.Inspect, excepted: excepted, askLogin: c.AskLogin || c.Tokens != nil, say: say, trust: trustByArgument,
 		obstacles: map[string]gateway.Obstacle{}, said: map[gateway.ObstacleKind]bool{},
 	}
 }
@@ -58,9 +61,9 @@ func (r *relays) note(o gateway.Obstacle) {
 		host := hostOf(o)
 		r.say("warning: a browser's HTTPS to %s passes through without inspection\n"+
 			"the fleet sees no refusals there, and each connection stays on one proxy\n"+
-			"to inspect it, run with %s\nand launch Chromium with %s\n"+
+			"to inspect it, run with %s\nand %s\n"+
 			"or let the script take turns and report its pages: see docs/guides/browsers.md",
-			host, cmp.Or(inspectFlag(o.Target), "--gateway-inspect "+host), trustArgument)
+			host, cmp.Or(inspectFlag(o.Target), "--gateway-inspect "+host), r.trust)
 	case gateway.ObstacleHangUp:
 	}
 }
@@ -105,6 +108,9 @@ func (r *relays) revise(targets []traffic.Row, diagnoses []traffic.Diagnosis) (a
 		case i < 0:
 		case r.needsNoAdvice(traffic.Row{Name: d.Target, Total: rows[d.Target]}, targets):
 			d.Findings = slices.Delete(d.Findings, i, i+1)
+			if len(d.Findings) == 0 { // that finding has set the state
+				d.State = traffic.Working
+			}
 		default:
 			d.Findings[i] = r.finding(d.Target)
 		}
@@ -155,7 +161,7 @@ func (r *relays) finding(target string) traffic.Finding {
 	switch o := r.obstacles[target]; {
 	case o.Kind == gateway.ObstacleBrowser:
 		f.Evidence = "The client has a browser's TLS fingerprint, which inspection would change."
-		f.Remedy = "Take turns and report each page to the gateway. Or launch Chromium with " + trustArgument + ", and inspect this site."
+		f.Remedy = "Take turns and report each page to the gateway. Or " + r.trust + ", and inspect this site."
 		if !r.askLogin {
 			f.Evidence += " A browser sends the session of a context only with --gateway-ask-login."
 		}
@@ -167,7 +173,8 @@ func (r *relays) finding(target string) traffic.Finding {
 	case r.isExcepted(target):
 		f.Evidence, f.Remedy = "--gateway-no-inspect exempts this site, so the fleet cannot detect blocks.", tunnelAdvice
 	case o.Kind != gateway.ObstacleProtocol && !hosts.Has("*."+target):
-		f.Evidence, f.Remedy = "--gateway-inspect does not include this site.", "Add this site, so that the fleet can detect blocks and rotate proxies on each request."
+		f.Evidence, f.Remedy = "--gateway-inspect does not include this site.", "Add this site, so that the fleet can detect blocks and rotate proxies on each request. "+
+			"If the client is a browser, also "+r.trust+"."
 		f.Flag = inspectFlag(target)
 	default:
 		f.Evidence = "It cannot be inspected: " + cmp.Or(o.Reason, "the tunnels carry no HTTPS that the gateway can answer") + "."
@@ -205,8 +212,8 @@ func (r *relays) warnOfHangUps(targets []traffic.Row) {
 		asked := func(t traffic.Row) bool { return t.Name == target || t.Name == traffic.Other }
 		if o.Kind == gateway.ObstacleHangUp && !r.said[gateway.ObstacleCA] && !slices.ContainsFunc(targets, asked) {
 			r.say("warning: a client of %s has hung up before its first request\n"+
-				"if it rejects the CA of this run, make it trust $SSL_CERT_FILE,\nlaunch Chromium with %s,\nor use --gateway-inspect off",
-				o.Host, trustArgument)
+				"if it rejects the CA of this run, make it trust $SSL_CERT_FILE,\n%s,\nor use --gateway-inspect off",
+				o.Host, r.trust)
 			return
 		}
 	}

@@ -73,7 +73,7 @@ func TestStatusPageAndSummaryAgreeOnTunnels(t *testing.T) {
 		var diagnoses []traffic.Diagnosis
 		for _, row := range targets {
 			r.note(gateway.Obstacle{Kind: gateway.ObstacleBrowser, Host: row.Name + ":443", Target: row.Name})
-			diagnoses = append(diagnoses, traffic.Diagnosis{Target: row.Name, Findings: []traffic.Finding{{Kind: kindTunnels}}})
+			diagnoses = append(diagnoses, traffic.Diagnosis{Target: row.Name, State: traffic.Unknown, Findings: []traffic.Finding{{Kind: kindTunnels}}})
 		}
 		findings := func(all []traffic.Diagnosis) (found []traffic.Finding) {
 			for _, d := range all {
@@ -84,6 +84,11 @@ func TestStatusPageAndSummaryAgreeOnTunnels(t *testing.T) {
 		page, summary := findings(r.revise(targets, diagnoses)), findings(r.explain(targets, diagnoses))
 		if len(page) != want || !slices.Equal(page, summary) {
 			t.Errorf("with %d reported pages, the status page has %v, and the summary %v", reported, page, summary)
+		}
+		for _, d := range r.revise(targets, diagnoses) {
+			if len(d.Findings) == 0 && d.State == traffic.Unknown {
+				t.Errorf("%s is unknown without a finding", d.Target)
+			}
 		}
 	}
 }

@@ -4,6 +4,7 @@ import { isUtf8 } from 'node:buffer';
 import { setTimeout } from 'node:timers/promises';
 
 const types = ['script', 'stylesheet', 'font', 'image'];
+const seenByRoutes = ['accept', 'origin', 'referer', 'user-agent']; // of the headers that Vary may name
 const patience = 10_000; // milliseconds for which a request waits for the same download in another context
 
 export class Assets {
@@ -52,7 +53,7 @@ export class Assets {
     // All contexts accept the same encodings. A route does not see all other headers, and cannot compare those that it misses.
     const names = list(headers.vary).filter((name) => name !== 'accept-encoding');
     const vary = names.map((name) => [name, request.headers()[name]]);
-    const comparable = vary.every(([name, value]) => name !== '*' && name !== 'cookie' && sent[name] === value);
+    const comparable = vary.every(([name, value]) => seenByRoutes.includes(name) && sent[name] === value);
     if (!(expires > Date.now()) || !comparable || 'set-cookie' in headers || sent.authorization) return;
 
     const body = await response.body();
@@ -61,7 +62,7 @@ export class Assets {
       headers['content-type'] = headers['content-type'].split(';')[0] + '; charset=utf-8'; // Chromium has converted the text
     }
     const size = request.url().length + JSON.stringify(headers).length + body.length;
-    if (size <= this.#largest) this.#put(request.url(), { headers, body, vary, expires, size });
+    if (body.length > 0 && size <= this.#largest) this.#put(request.url(), { headers, body, vary, expires, size });
   }
 
   #put(url, entry) {
