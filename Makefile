@@ -60,11 +60,12 @@ publish: ## Check bin/release, and with PUSH=yes publish it to REGISTRY, PyPI an
 	hack/release/publish.sh
 
 .PHONY: quickstart
-quickstart: ## Serve the gateway over three local proxies, or over the list PROXIES, with further FLAGS of "proxyfleet run".
+quickstart: ## Compare round-robin with a fleet of three local proxies, and keep serving that; or serve the list PROXIES, with further FLAGS of "proxyfleet run".
 	@echo 'Building bin/proxyfleet with only the provider local; "make build" adds the others and Kubernetes.'
 	@echo 'The first build takes about a minute, and lists the packages that it compiles.'
 	@$(GOBUILD) -v -o bin/proxyfleet ./examples/quickstart
 	@$(GOBUILD) -o bin/quickstart-target ./examples/quickstart/target
+	@$(GOBUILD) -o bin/quickstart-demo ./examples/quickstart/demo
 	@examples/quickstart/run.sh $(FLAGS)
 
 .PHONY: deps

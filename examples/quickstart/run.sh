@@ -1,9 +1,9 @@
 #!/bin/sh
 # run.sh [FLAG...] runs what "make quickstart" has built, and prints what to type next. The fleet has the proxies of the list that
-# PROXIES names, or else three of its own and a site to crawl. The flags are those of "proxyfleet run".
+# PROXIES names, or else three of its own and a site, which the demo crawls. The flags are those of "proxyfleet run".
 set -eu
 state=examples/quickstart/state
-fetch='curl -sS -x http://localhost:8888'
+fetch='curl -sS -x http://127.0.0.1:8888'
 
 # await N [FLAG...] waits until "get proxies" lists N proxies, so that the hints follow the log of the start and stay on the screen.
 # It fails if the server has ended, as when another one has the port.
@@ -18,25 +18,17 @@ await() {
 	kill -0 $$ 2>/dev/null
 }
 
-show_rotation() {
-	command -v curl >/dev/null || return 0
-	printf '\nPlain requests take the proxies in turn:\n\n'
-	for _ in 1 2 3; do
-		if [ $fleet = one-address ]; then
-			echo "  \$ $fetch -i http://localhost:28480/ | grep Proxy-Status"
-			echo "  $($fetch -i --noproxy '' --max-time 60 http://localhost:28480/ | grep Proxy-Status)"
-		else
-			echo "  \$ $fetch http://localhost:28480/"
-			echo "  $($fetch --noproxy '' --max-time 60 http://localhost:28480/)"
-		fi
-	done
+# demo crawls the site through the proxies that are ready.
+demo() {
+	# shellcheck disable=SC2046 # one argument for each address
+	bin/quickstart-demo $(bin/proxyfleet get proxies --server http://127.0.0.1:8090 --phase Ready | grep -o '127\.0\.0\.[0-9]*:[0-9]*')
 }
 
 # hints PAGE
 hints() {
 	cat <<-EOF
 
-		The gateway, http://localhost:8888, is one proxy address for the whole fleet. In a second terminal, in this folder, type:
+		The gateway, http://127.0.0.1:8888, is one proxy address for the whole fleet. In a second terminal, in this folder, type:
 
 		    bin/proxyfleet get proxies
 		    $fetch $1
@@ -52,14 +44,16 @@ if [ -n "${PROXIES:-}" ]; then
 	exec bin/proxyfleet run --proxies "$PROXIES" "$@"
 fi
 
-fleet=fleet
+fleet=fleet name=fleet proxies=
 if ! bin/quickstart-target -try-address 127.0.0.29 2>/dev/null; then
-	echo 'Loopback has only 127.0.0.1 here, so the proxies differ by their ports, and the site sees one address.'
-	fleet=one-address
+	echo 'Loopback has only 127.0.0.1 here, so the proxies differ by their ports, and name an address to the site in a header.'
+	fleet=one-address name=ports proxies=127.0.0.1:28128,127.0.0.1:28129,127.0.0.1:28130
 fi
 
-echo "Starting the three proxies of examples/quickstart/$fleet.yaml, and a site to crawl."
+echo "Starting the three proxies of examples/quickstart/$fleet.yaml, and a site to crawl. The log is $state/fleet.log."
 mkdir -p -m 700 $state
-await 3 --phase Ready && show_rotation && hints http://localhost:28480/ &
-exec bin/quickstart-target -ca-file $state/target-ca.pem bin/proxyfleet run -f examples/quickstart/$fleet.yaml --state $state/$fleet.db \
+rm -f $state/$name.leases.db # or the demo would begin with the pace of the last one
+await 3 --phase Ready && demo && hints http://localhost:28480/ &
+exec bin/quickstart-target -ca-file $state/target-ca.pem -proxies "$proxies" -log $state/fleet.log \
+	bin/proxyfleet run -f examples/quickstart/$fleet.yaml --state $state/$name.db --log-format text \
 	--gateway-listen 127.0.0.1:8888 --gateway-allow-destination 127.0.0.1:28480 --gateway-allow-destination 127.0.0.1:28443 "$@"
