@@ -113,7 +113,7 @@ test-backends: ## Run the other tests: clusters, hypervisors, clouds, packages, 
 include hack/slow.mk
 
 .PHONY: test-slow
-test-slow: ## Run the tests with full counts, for many hours. CONTRIBUTING.md lists its parts, the targets slow-*.
+test-slow: ## Run the tests with full counts, for many hours. internal/tests/README.md lists its parts, the targets slow-*.
 	$(MAKE) -j1 --keep-going $(SLOW)
 
 .PHONY: fuzz

@@ -58,6 +58,10 @@ func TestSnippetsCompile(t *testing.T) {
 	var source strings.Builder
 	source.WriteString(snippetContext)
 	for _, snippet := range snippetsOf(t, "docs/guides/go.md") {
+		if strings.HasPrefix(snippet, "package ") {
+			compile(t, snippet)
+			continue
+		}
 		if strings.HasPrefix(snippet, "type ") {
 			source.WriteString(snippet)
 		} else if !strings.HasPrefix(snippet, "func ") {
