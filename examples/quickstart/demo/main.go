@@ -29,7 +29,7 @@ const (
 const target = "demo-shop"
 
 // patience ends both crawls on a machine that is too busy.
-const patience = 32 * time.Second
+const patience = 35 * time.Second
 
 func main() {
 	if err := run(os.Args[1:]); err != nil {
