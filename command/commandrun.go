@@ -50,7 +50,7 @@ type commandRun struct {
 
 // runWithCommand runs the command of the options through a fleet of its own, and returns its exit code as an error.
 func runWithCommand(cmd *cobra.Command, o runOptions) error {
-	if err := child.Find(o.command[0]); err != nil {
+	if err := child.Find(o.command[0], o.command[1:]...); err != nil {
 		return err
 	}
 	brokenPipes := make(chan os.Signal, 1)

@@ -27,8 +27,11 @@ const (
 var ErrTerminate = errors.New("the command must end")
 
 // Find returns the error that [Run] would return for a program that cannot be started, so that a caller can fail early.
-func Find(program string) error {
+func Find(program string, args ...string) error {
 	if _, err := exec.LookPath(program); err != nil {
+		return startError(err)
+	}
+	if err := checkBatch(program, args, os.Environ()); err != nil {
 		return startError(err)
 	}
 	return nil
@@ -75,6 +78,9 @@ func run(ctx context.Context, cmd *exec.Cmd, started func(*relay) error) error {
 	defer func() { r.witness.dismiss() }()
 	if err := ctx.Err(); err != nil {
 		return cli.Interrupted(ctx, err)
+	}
+	if err := wrapBatch(cmd); err != nil {
+		return startError(err)
 	}
 	if err := cmd.Start(); err != nil {
 		return startError(err)

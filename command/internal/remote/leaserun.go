@@ -59,7 +59,7 @@ func runLeased(cmd *cobra.Command, fleet *client.Client, server string, r lease.
 	if err != nil {
 		return err
 	}
-	if err := child.Find(args[0]); err != nil { // fail before a long wait for a lease
+	if err := child.Find(args[0], args[1:]...); err != nil { // fail before a long wait for a lease
 		return err
 	}
 	grant, err := acquire(cmd.Context(), fleet, r)
