@@ -41,12 +41,13 @@ func (e Environment) Exemptions(direct destination.Set) (found []string) {
 }
 
 // WithProxy returns the environment in which all requests go to a proxy, except those for the direct hosts.
+// Lower case comes last: Windows keeps only the last spelling, and the wget and curl of MSYS2 read no other.
 func (e Environment) WithProxy(proxy *url.URL, direct destination.Set) Environment {
 	e = e.without("no_proxy", "npm_config_noproxy", "npm_config_proxy", "npm_config_https_proxy") // some Node clients prefer those of npm
 	if hosts := noProxy(direct); len(hosts) > 0 {
-		e = e.Set(strings.Join(hosts, ","), "no_proxy", "NO_PROXY")
+		e = e.Set(strings.Join(hosts, ","), "NO_PROXY", "no_proxy")
 	}
-	e = e.Set(proxy.String(), "http_proxy", "https_proxy", "all_proxy", "HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY")
+	e = e.Set(proxy.String(), "HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "http_proxy", "https_proxy", "all_proxy")
 	// aiohttp, wget and LWP ignore all_proxy. The gateway refuses the schemes that it cannot serve, so these do not leave directly.
 	e = e.Set(proxy.String(), "ws_proxy", "wss_proxy", "ftp_proxy", "ftps_proxy", "gopher_proxy", "nntp_proxy")
 	return e.Set("1", "NODE_USE_ENV_PROXY", "PERL_LWP_ENV_PROXY").withJavaProxy(proxy, direct)

@@ -85,7 +85,7 @@ func leaseEnvironment(l lease.Lease, server *url.URL) []string {
 	proxy := documentOf(l).Proxy.URL
 	env := []string{leaseVariable + "=" + l.ID, cli.ServerVariable + "=" + server.String()}
 	for name, value := range map[string]string{"http_proxy": proxy, "https_proxy": proxy, "all_proxy": proxy, "no_proxy": server.Hostname()} {
-		env = append(env, name+"="+value, strings.ToUpper(name)+"="+value)
+		env = append(env, strings.ToUpper(name)+"="+value, name+"="+value) // Windows keeps the last spelling
 	}
 	return env
 }
