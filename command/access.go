@@ -21,6 +21,7 @@ type access struct {
 	anyHost  bool                 // clients on other machines may do everything without a token
 	private  bool                 // there is no token, and only this user may connect
 	ownToken bool                 // only this process knows the token
+	viewer   secret.Text          // a read-only token for the printed status page; zero if the user needs none, or has one
 	files    []followedFile
 }
 
@@ -52,7 +53,24 @@ func (a access) forCommand() access {
 	if a.private = serving.KnowsUsers(); a.private {
 		return a
 	}
+	a.viewer = secret.New(rand.Text())
 	return a.withOwnToken()
+}
+
+// apiClients returns the clients of the API, or nil. The gateway does not know the viewer.
+func (a access) apiClients() func() []auth.Client {
+	if a.viewer.IsZero() {
+		return a.clients
+	}
+	return func() []auth.Client { return []auth.Client{{Role: auth.Read, Token: a.viewer}} }
+}
+
+// statusPage returns the URL at which the user's browser opens the status page of a server.
+func (a access) statusPage(server string) string {
+	if a.viewer.IsZero() {
+		return server
+	}
+	return strings.Replace(server, "://", "://view:"+a.viewer.Reveal()+"@", 1)
 }
 
 func followAccess(tokenFile, clientsFile string, log *slog.Logger) (a access, err error) {

@@ -177,7 +177,7 @@ func (c *commandRun) awaitProxies(ctx context.Context) error {
 	case errors.Is(err, startup.ErrProbeURL):
 		return fmt.Errorf("%w by --proxies-probe-url, or in healthCheck", err)
 	case err == nil:
-		c.say("proxies: %v; status page: %s", census, c.apiServer.URL())
+		c.say("proxies: %v; status page: %s", census, c.access.statusPage(c.apiServer.URL()))
 		c.warnOfSelector(ctx)
 	}
 	return err

@@ -149,7 +149,7 @@ func (p *process) apiConfig() discovery.Config {
 		CA:             p.gateway.ca(),
 		Ending:         p.ending,
 		Tokens:         p.access.tokens,
-		Clients:        p.access.clients,
+		Clients:        p.access.apiClients(),
 		Warnings:       p.warnings,
 		AllowedHosts:   p.options.allowedHosts,
 		AnyHost:        p.access.anyHost,

@@ -32,6 +32,7 @@ var reveals = []reveal{
 	{"command/internal/remote/lease.go", "documentOf", "prints the URL of a proxy to the one who leased it"},
 	{"command/successor.go", "notice.signatures", "signs a notice to another replica, so that no token is sent"},
 	{"command/entrance.go", "commandRun.withLogin", "gives the user's command the token of its own gateway"},
+	{"command/access.go", "access.statusPage", "shows the user a token that only reads, on loopback, until the command ends"},
 	{"command/internal/check/report.go", "report.printList", "prints the working entries of the user's own list, on request"},
 	{"manifest/sources.go", "contents.readFiles", "gives a list in memory to the parser"},
 	{"listsource/origin.go", "origin.read", "gives a list to the parser and to its private copy"},
