@@ -1,11 +1,13 @@
 package platforms
 
 import (
+	"encoding/json"
 	"fmt"
 	"net"
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -43,6 +45,9 @@ func TestWindows(t *testing.T) {
 		"byte limit": testByteLimitEndsDescendants,
 		"server":     testServerRestarts,
 		"refusals":   testRefusals,
+		"batch file": testBatchFileGetsArguments,
+		"spelling":   testVariablesAreLowerCase,
+		"page":       testPrintedStatusPageOpens,
 	} {
 		t.Run(name, func(t *testing.T) {
 			u := &user{T: t, wine: wine, world: world.New(t), program: onDriveZ(os.Getenv("WINDOWS_PROGRAM")), python: onDriveZ(os.Getenv("WINDOWS_PYTHON"))}
@@ -153,6 +158,8 @@ func testServerRestarts(u *user) {
 	first.await("127.0.0.1:8090")
 	u.start("lease", "acquire", "--wait", "1m", "--target", "shop").finish(0, "127.0.0.1:3128")
 	u.start("lease", "run", "--", "cmd", "/c", "exit 7").finish(7)
+	u.start("lease", "run", "--", "cmd", "/c", "set").finish(0, lowerCaseVariables()...)
+	u.start("lease", "run", "--", u.batchFile(), "a&b").finish(7, `["a&b"]`)
 	u.start("backup", onDriveZ(dir+"/backup.db")).finish(0)
 	u.start(slices.Concat(run[:3], []string{"--listen", mocknet.AnyPort})...).finish(1, "in use by another process")
 	first.kill()
@@ -182,4 +189,55 @@ func testRefusals(u *user) {
 	u.run("--catch-direct", "--", "cmd", "/c", "exit 7").finish(1, "--catch-direct", "Linux")
 	u.run("--", "no-such-crawler").finish(127)
 	u.start("get", "proxies").finish(1, "--server")
+}
+
+// batchFile writes a batch file that passes its arguments on, as npm does. Its program prints them as JSON, and exits with 7.
+func (u *user) batchFile() string {
+	return onDriveZ(u.world.Write("my crawl.cmd", fmt.Sprintf("@%s testdata\\arguments.py %%*\r\n", u.python)))
+}
+
+func testBatchFileGetsArguments(u *user) {
+	want := []string{"https://shop.test/?a=1&b=2", "x|y>z", "^(!)", "two words", "", `say "a&b"`, `C:\my dir\`, "plain"}
+	batch := u.batchFile()
+	output := u.run(append([]string{"--", strings.TrimSuffix(batch, ".cmd")}, want...)...).finish(7)
+	var got []string
+	testenv.Check(u, json.Unmarshal([]byte(regexp.MustCompile(`\[".*\]`).FindString(output)), &got))
+	if !slices.Equal(got, want) {
+		u.Errorf("the program got %q, want %q", got, want)
+	}
+	for _, refused := range []string{"one\ntwo", "%os%", "a%20b%CD%80", "%https_proxy:~1%"} {
+		u.run("--", batch, refused).finish(126, "batch file")
+	}
+	u.run("--", batch, "caf%C3%A9").finish(7) // Wine, unlike Windows, expands it within the batch file
+}
+
+func lowerCaseVariables() []string {
+	return []string{"http_proxy=", "https_proxy=", "all_proxy=", "no_proxy="}
+}
+
+func testVariablesAreLowerCase(u *user) {
+	u.run("--", "cmd", "/c", "set").finish(0, lowerCaseVariables()...)
+}
+
+func testPrintedStatusPageOpens(u *user) {
+	p, _ := u.startFamily()
+	p.await("status page")
+	printed := regexp.MustCompile(`http://\w+:\w+@(\S+)`).FindStringSubmatch(p.log.String())
+	if printed == nil {
+		u.Fatal("the run has printed no URL with a login")
+	}
+	for url, want := range map[string]int{
+		printed[0]:                http.StatusOK,
+		printed[0] + "/v1/backup": http.StatusForbidden,
+		"http://" + printed[1]:    http.StatusUnauthorized,
+	} {
+		response, err := http.Get(url)
+		testenv.Check(u, err)
+		response.Body.Close()
+		if response.StatusCode != want {
+			u.Errorf("%s answers %d, want %d", url, response.StatusCode, want)
+		}
+	}
+	p.ctrlC()
+	p.finish(7)
 }
