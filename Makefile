@@ -21,8 +21,8 @@ GIVEN_GOFLAGS := $(shell go env GOFLAGS)
 test test-race test-newest-go test-backends: export GOFLAGS = $(GIVEN_GOFLAGS) $(QUICK)
 # The others compile as GOBUILD does, so that the dependencies are compiled once for them and for the programs that tests build.
 # "go tool" would ignore these flags, and compile the standard library again.
-compile lint compat bin/programs/nfpm: export CGO_ENABLED = 0
-compile lint compat bin/programs/nfpm: export GOFLAGS = $(GIVEN_GOFLAGS) $(QUICK) -trimpath
+compile lint compat bin/programs/nfpm bin/programs/go-licenses: export CGO_ENABLED = 0
+compile lint compat bin/programs/nfpm bin/programs/go-licenses: export GOFLAGS = $(GIVEN_GOFLAGS) $(QUICK) -trimpath
 
 .DEFAULT_GOAL := help
 
@@ -40,11 +40,18 @@ BUILDER ?= docker
 ARCH ?= $(shell go env GOARCH)
 CA_BUNDLE ?= /etc/ssl/certs/ca-certificates.crt
 
+GO_LICENSES ?= bin/programs/go-licenses
+bin/programs/go-licenses: tools/release/go.mod
+	go build -C tools/release -o ../../$@ github.com/google/go-licenses/v2
+
 .PHONY: image
-image: ## Build the image IMAGE (proxyfleet:dev) for ARCH with BUILDER (docker).
+image: $(GO_LICENSES) ## Build the image IMAGE (proxyfleet:dev) for ARCH with BUILDER (docker).
 	mkdir -p bin/image
 	GOOS=linux GOARCH=$(ARCH) $(GOBUILD) -ldflags '-s -w' -o bin/image/proxyfleet ./cmd/proxyfleet
 	install -m 644 $(CA_BUNDLE) bin/image/ca-certificates.crt
+	GOOS=linux GOARCH=$(ARCH) GO_LICENSES=$(GO_LICENSES) hack/release/licenses.sh >bin/image/THIRD_PARTY_NOTICES
+	install -m 644 LICENSE bin/image
+	chmod 644 bin/image/THIRD_PARTY_NOTICES
 	$(BUILDER) build --platform linux/$(ARCH) --tag $(IMAGE) .
 
 NFPM ?= bin/programs/nfpm
@@ -52,8 +59,8 @@ bin/programs/nfpm: tools/release/go.mod
 	go build -C tools/release -o ../../$@ github.com/goreleaser/nfpm/v2/cmd/nfpm
 
 .PHONY: release
-release: $(NFPM) ## Build archives, wheels, packages, image and chart of VERSION for PLATFORMS into bin/release.
-	NFPM=$(NFPM) hack/release/build.sh
+release: $(NFPM) $(GO_LICENSES) ## Build archives, wheels, packages, image and chart of VERSION for PLATFORMS into bin/release.
+	NFPM=$(NFPM) GO_LICENSES=$(GO_LICENSES) hack/release/build.sh
 
 .PHONY: publish
 publish: ## Check bin/release, and with PUSH=yes publish it to REGISTRY, PyPI and GitHub.
@@ -71,7 +78,7 @@ quickstart: ## Compare round-robin with a fleet of three local proxies, and keep
 .PHONY: deps
 deps: ## Install what the tests need besides Go (Debian, as root).
 	hack/install-test-deps.sh
-	$(MAKE) $(NFPM)
+	$(MAKE) $(NFPM) $(GO_LICENSES)
 
 .PHONY: cluster
 cluster: ## Run a Kubernetes cluster with one node in the foreground (as root).

@@ -104,7 +104,7 @@ slow-backend-guests:
 	GUESTS=1 $(SLOWTEST) -race -run '^Test(DebianBootsWhatProvidersSend)$$' ./nocloud
 
 slow-release: export PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64
-slow-release: $(NFPM)
+slow-release: $(NFPM) $(GO_LICENSES)
 	$(SLOWTEST) -race -skip '^TestRelease$$/^(deb|rpm)$$' -run '^Test(Release)$$' ./internal/tests/guides
 
 slow-operator:

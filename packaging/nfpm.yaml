@@ -23,6 +23,7 @@ contents:
 - {dst: /etc/proxyfleet/environment, src: packaging/environment, type: config|noreplace, file_info: {mode: 0600}}
 
 - {dst: /usr/share/doc/proxyfleet/copyright, src: "${WORK}/common/LICENSE", expand: true}
+- {dst: /usr/share/doc/proxyfleet/THIRD_PARTY_NOTICES, src: "${WORK}/notices-linux-${ARCH}", expand: true}
 - {dst: /usr/share/doc/proxyfleet/, src: "${WORK}/common/*.md", expand: true}
 - {dst: /usr/share/doc/proxyfleet/LICENSE, src: copyright, type: symlink}
 - {dst: /usr/share/doc/proxyfleet/docs, src: "${WORK}/common/docs", expand: true, type: tree}

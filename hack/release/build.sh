@@ -3,7 +3,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 source hack/release/settings.sh
-need go buildah zip "${NFPM:=nfpm}"
+need go buildah zip "${NFPM:=nfpm}" "${GO_LICENSES:=go-licenses}"
 : "${PLATFORMS:=linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64}" "${CA_BUNDLE:=/etc/ssl/certs/ca-certificates.crt}"
 for platform in $PLATFORMS; do
 	[[ $platform =~ ^(linux|darwin|windows)/(amd64|arm64)$ ]] || fail "PLATFORMS takes linux, darwin or windows with amd64 or arm64, as in linux/arm64, not '$platform'"
@@ -64,6 +64,7 @@ archive() {
 	mkdir "$dir"
 	cp -r "$common" "$dir/$name"
 	install "$program" "$dir/$name/$executable"
+	install -m 644 "$notices" "$dir/$name/THIRD_PARTY_NOTICES"
 	if [[ $1 == windows ]]; then
 		pack_zip "$dir" "$out/$name.zip"
 	else
@@ -94,6 +95,7 @@ wheel() (
 	name=proxyfleet-$wheel_version tags=$(wheel_platforms "$1" "$2") dir=$work/wheel-$1-$2
 	install -D "$program" "$dir/$name.data/scripts/$executable"
 	install -D -m 644 LICENSE "$dir/$name.dist-info/licenses/LICENSE"
+	install -m 644 "$notices" "$dir/$name.dist-info/licenses/THIRD_PARTY_NOTICES"
 	sed "s/^Version:.*/Version: $wheel_version/" packaging/METADATA >"$dir/$name.dist-info/METADATA"
 	cd "$dir"
 	printf 'Wheel-Version: 1.0\nGenerator: proxyfleet\nRoot-Is-Purelib: false\n' >"$name.dist-info/WHEEL"
@@ -117,6 +119,8 @@ add_image() {
 	local context=$work/image-$1 label=org.opencontainers.image
 	install -D "$program" "$context/bin/image/proxyfleet"
 	install -m 644 "$CA_BUNDLE" "$context/bin/image/ca-certificates.crt"
+	install -m 644 LICENSE "$context/bin/image"
+	install -m 644 "$notices" "$context/bin/image/THIRD_PARTY_NOTICES"
 	install -m 644 Dockerfile "$context"
 	buildah build --quiet --platform "linux/$1" --timestamp "$SOURCE_DATE_EPOCH" --manifest release \
 		--label "$label.version=$VERSION" --label "$label.revision=$commit" "$context"
@@ -144,6 +148,8 @@ for platform in $PLATFORMS; do
 	[[ $os != windows ]] || executable+=.exe
 	compile "$os" "$arch"
 	echo "Packing for $platform"
+	notices=$work/notices-$os-$arch
+	GOOS=$os GOARCH=$arch GO_LICENSES=$GO_LICENSES hack/release/licenses.sh >"$notices"
 	archive "$os" "$arch"
 	wheel "$os" "$arch"
 	if [[ $os == linux ]]; then

@@ -15,16 +15,18 @@ import (
 )
 
 const (
-	version = "1.2.3-rc.1"
-	nfpm    = "bin/programs/nfpm"
-	host    = "linux/" + runtime.GOARCH
+	version  = "1.2.3-rc.1"
+	nfpm     = "bin/programs/nfpm"
+	licenses = "bin/programs/go-licenses"
+	notices  = "THIRD_PARTY_NOTICES"
+	host     = "linux/" + runtime.GOARCH
 )
 
 // release is a folder that "make release" has filled.
 type release struct{ dir, platforms string }
 
 func (r release) make(target string) []string {
-	return []string{"make", target, "--old-file=" + nfpm,
+	return []string{"make", target, "--old-file=" + nfpm, "--old-file=" + licenses,
 		"VERSION=" + version, "REGISTRY=registry.invalid/team", "PUSH=no", "DIST=" + r.dir, "PLATFORMS=" + r.platforms}
 }
 
@@ -41,8 +43,10 @@ func TestRelease(t *testing.T) {
 	} {
 		testenv.Installed(t, program, debian)
 	}
-	if _, err := os.Stat(filepath.Join(module, nfpm)); err != nil {
-		testenv.Unavailable(t, fmt.Errorf("run \"make %s\" before this test: %w", nfpm, err))
+	for _, tool := range []string{nfpm, licenses} {
+		if _, err := os.Stat(filepath.Join(module, tool)); err != nil {
+			testenv.Unavailable(t, fmt.Errorf("run \"make %s\" before this test: %w", tool, err))
+		}
 	}
 	r := release{t.TempDir(), cmp.Or(os.Getenv("PLATFORMS"), host)}
 	t.Log(run(t, module, "env", r.make("release")...))
@@ -80,6 +84,7 @@ func (r release) inspect(t *testing.T, platform string) {
 		t.Fatal(err)
 	}
 	contains(t, info.String(), "GOOS="+system, "GOARCH="+arch, "CGO_ENABLED=0")
+	checkNotices(t, read(t, filepath.Join(dir, notices)), info)
 	r.inspectWheel(t, platform, filepath.Join(dir, program))
 	if system == "linux" {
 		contains(t, run(t, dir, "dpkg-deb", "--field", r.file(arch+".deb")), "Architecture: "+arch, "Version: 1.2.3~rc.1")
@@ -87,6 +92,10 @@ func (r release) inspect(t *testing.T, platform string) {
 		checkLinks(t, filepath.Join(dir, "deb/usr/share/doc/proxyfleet"))
 		contains(t, run(t, dir, "rpm", "--dbpath", dir, "-qp", r.file(arch+".rpm")), "1.2.3~rc.1", map[string]string{"amd64": "x86_64", "arm64": "aarch64"}[arch])
 		contains(t, run(t, dir, "skopeo", "--override-arch", arch, "inspect", "--config", "oci-archive:"+r.file("image.tar")), arch, "/proxyfleet")
+		run(t, dir, "cmp", notices, "deb/usr/share/doc/proxyfleet/"+notices)
+		contains(t, run(t, dir, "rpm", "--dbpath", dir, "-qpl", r.file(arch+".rpm")), notices)
+		run(t, dir, "skopeo", "--override-arch", arch, "copy", "oci-archive:"+r.file("image.tar"), "dir:image")
+		run(t, dir, "sh", "-c", `tar -xOf "image/$(ls -S image | head -1)" "licenses/$0" | cmp - "$0"`, notices)
 	}
 	if platform != host {
 		return
@@ -109,6 +118,21 @@ func (r release) inspectWheel(t *testing.T, platform, program string) {
 	dir, python := t.TempDir(), testenv.Python(t, "pip", "wheel")
 	run(t, dir, python, "-m", "pip", "--isolated", "download", "--no-index", "--find-links", r.dir, "--no-deps", "--platform", tag, "proxyfleet")
 	run(t, dir, "sh", "-c", `"$0" -m wheel unpack *.whl && cmp "$1" */*.data/scripts/"${1##*/}"`, python, program)
+	run(t, dir, "sh", "-c", `cmp "$0" */*.dist-info/licenses/"${0##*/}"`, filepath.Join(filepath.Dir(program), notices))
+}
+
+// checkNotices looks for the license of Go and of each module that a program links, and for a NOTICE file.
+func checkNotices(t *testing.T, text string, program *buildinfo.BuildInfo) {
+	t.Helper()
+	wants := []string{"go/LICENSE", "github.com/prometheus/client_golang/NOTICE", "Redistribution and use"}
+	for _, m := range program.Deps {
+		wants = append(wants, m.Path+"/LICENSE")
+	}
+	for _, want := range wants {
+		if !strings.Contains(text, want) {
+			t.Errorf("%s lacks %s", notices, want)
+		}
+	}
 }
 
 func (r release) crawlWithWheel(t *testing.T) {
