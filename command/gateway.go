@@ -30,8 +30,8 @@ The password is a token from --clients-file, or the gateway's own token. The use
 const gatewayExamples = `  proxyfleet gateway --server https://fleet.example.com:8090 --token-file token
 
   # Fetch a page in a session, and report that the site has banned its proxy.
-  curl -x "http://region=eu,session=alice:$TOKEN@localhost:8888" https://example.com/
-  curl -x "http://region=eu,session=alice:$TOKEN@localhost:8888" -X POST http://proxyfleet.invalid/banned`
+  curl -x "http://region=eu,session=alice:$TOKEN@127.0.0.1:8888" https://example.com/
+  curl -x "http://region=eu,session=alice:$TOKEN@127.0.0.1:8888" -X POST http://proxyfleet.invalid/banned`
 
 func newGateway(p Program) *cobra.Command {
 	o := runOptions{program: p}

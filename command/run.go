@@ -25,7 +25,7 @@ Usage:
 
 Examples:
   proxyfleet run --proxies proxies.txt -- python crawl.py
-  proxyfleet run --proxies proxies.txt    # a rotating proxy on localhost:8888
+  proxyfleet run --proxies proxies.txt    # a rotating proxy on 127.0.0.1:8888
 
 Common flags:
       --proxies FILE              proxy list, one per line; also accepts a URL
@@ -69,7 +69,7 @@ const runExamples = `  # Run a crawler through a proxy list.
 
   # Turn a list into one rotating proxy, and use it from another terminal.
   proxyfleet run --proxies proxies.txt
-  curl -x http://localhost:8888 https://example.com/
+  curl -x http://127.0.0.1:8888 https://example.com/
 
   # Serve local clients only. State is stored in fleet.db.
   proxyfleet run -f fleet.yaml

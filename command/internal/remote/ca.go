@@ -16,7 +16,7 @@ func newCA() *cobra.Command {
 		Short: "Print the CA certificate for TLS inspection",
 		Long: `ca prints the CA certificate that the gateway uses for TLS inspection (MITM), without the private key.
 Configure only your crawlers to trust it; do not add it to the system trust store.`,
-		Example: "  proxyfleet ca > ca.pem\n  curl --cacert ca.pem -x http://localhost:8888 https://example.com/",
+		Example: "  proxyfleet ca > ca.pem\n  curl --cacert ca.pem -x http://127.0.0.1:8888 https://example.com/",
 		Args:    cli.Args,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return c.call(func(fleet *client.Client) error {
