@@ -208,7 +208,7 @@ func testBatchFileGetsArguments(u *user) {
 	for _, refused := range []string{"one\ntwo", "%os%", "a%20b%CD%80", "%https_proxy:~1%"} {
 		u.run("--", batch, refused).finish(126, "batch file")
 	}
-	u.run("--", batch, "caf%C3%A9").finish(7) // Wine, unlike Windows, expands it within the batch file
+	u.run("--", batch, "caf%C3%A9").finish(7) // only that it starts: the shell of Wine 8 drops percent signs
 }
 
 func lowerCaseVariables() []string {
