@@ -66,6 +66,7 @@ func (l *Ledger) AddTraffic(_ context.Context, b Batch) error {
 			l.proxies.add(e.Proxy, e.Counts, now)
 		}
 	}
+	l.addHistory(b)
 	if l.watcher != nil {
 		l.watcher(b)
 	}

@@ -70,3 +70,44 @@ func TestWorst(t *testing.T) {
 		t.Errorf("%+v", got)
 	}
 }
+
+func TestHistoryOfATargetCoversUpToAnHour(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := traffic.NewLedger()
+		time.Sleep(7 * time.Second)
+		began := time.Now()
+		for seconds := int64(0); seconds < 2*3600; seconds += 5 {
+			l.AddTraffic(t.Context(), batch("", "a", "shop", 5, 5))
+			h := l.Target("shop")
+			var sum int64
+			for _, c := range h.Series {
+				sum += c.Requests
+			}
+			if sum < min(seconds+5, 59*60) || sum > 3600 || h.Series[59].Requests == 0 || !h.Since.Equal(began) || h.Total.Requests != seconds+5 {
+				t.Fatalf("after %d s, the series has %d requests: %+v", seconds, sum, h)
+			}
+			time.Sleep(5 * time.Second)
+		}
+		time.Sleep(time.Hour)
+		l.AddTraffic(t.Context(), batch("", "a", "shop", 1, 1))
+		if h := l.Target("shop"); h.Step != traffic.Moment || h.Series[59].Requests != 1 {
+			t.Errorf("after an idle hour: %+v", h)
+		}
+	})
+}
+
+func TestAnswersOfATargetAreBounded(t *testing.T) {
+	l, b := traffic.NewLedger(), batch("", "a", "shop", 1, 1)
+	for status := 100; status < 1000; status++ {
+		b.Observations = append(b.Observations, traffic.Observation{Target: "shop", Result: traffic.OK, Status: status, Count: 2})
+	}
+	l.AddTraffic(t.Context(), b)
+	var sum int64
+	answers := l.Target("shop").Answers
+	for _, o := range answers {
+		sum += o.Count
+	}
+	if len(answers) != 25 || sum != 1800 {
+		t.Errorf("%d kinds have %d answers", len(answers), sum)
+	}
+}

@@ -30,6 +30,7 @@ type row struct {
 	weight                   int64
 	period                   int64 // of current
 	total, current, previous Counts
+	history                  *history // only of a target
 }
 
 func newTable(limit int) table { return table{limit: limit, rows: map[string]*row{}} }
