@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -161,6 +162,9 @@ func (c *crawling) troubled() {
 	}
 	c.ban(2, "shop.test")
 	c.count(0, "shop.test", traffic.Counts{Requests: 1000, Successes: 900, Assets: 700, FailedAtSite: 50, FailedAtProxy: 30, Unserved: 20, Received: 48e6})
+	c.answers("shop.test", 200, traffic.OK, 900)
+	c.answers("shop.test", 429, traffic.RateLimited, 99)
+	c.answers("shop.test", 403, traffic.Forbidden, 1)
 }
 
 func TestPageOfATarget(t *testing.T) {
@@ -177,6 +181,106 @@ func TestPageOfATarget(t *testing.T) {
 	if body := c.page("/targets/" + url.PathEscape("a/b?"+hostile)); body.Code != http.StatusOK || strings.Count(body.Body.String(), "<script") != 1 {
 		t.Errorf("a hostile name gives %d:\n%s", body.Code, body.Body)
 	}
+}
+
+func (c *crawling) answers(target string, status int, result traffic.Result, n int64) {
+	c.Traffic.AddTraffic(c.t.Context(), traffic.Batch{Observations: []traffic.Observation{{Target: target, Proxy: c.keys[0], Status: status, Result: result, Count: n}}})
+}
+
+func TestPageOfATargetShowsOnlyItsOwnHistory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCrawling(t, 3)
+		c.count(0, "news.test", traffic.Counts{Requests: 7, Successes: 7})
+		c.answers("news.test", 200, traffic.OK, 7)
+		time.Sleep(time.Hour)
+		c.troubled()
+		time.Sleep(3 * time.Minute)
+		c.says("/targets/shop.test", "since 01:00:00 UTC", "5 min ago 2 min 30 s ago now", "200 OK 900 (90%)", "429 Too Many Requests 99 (9%)",
+			"403 Forbidden 1 (<1%)", "--access-log-urls", "--arg target 'shop.test'")
+		if body := c.page("/targets/shop.test").Body.String(); !strings.Contains(body, "3 min ago: 900 answered") {
+			t.Errorf("the chart lacks the requests:\n%s", body)
+		}
+		c.count(0, "it's", traffic.Counts{Requests: 1})
+		c.says("/targets/it's", `--arg target 'it'\''s'`)
+	})
+}
+
+func TestBannedProxiesLeadTheWorst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCrawling(t, 8)
+		c.count(7, "shop.test", traffic.Counts{Requests: 1000, Successes: 1000})
+		c.ban(7, "shop.test")
+		worst := func() (got []string) {
+			_, section, _ := strings.Cut(c.page("/").Body.String(), `id="worst"`)
+			section, _, _ = strings.Cut(section, "</section>")
+			for _, link := range regexp.MustCompile(`href="./proxies/([^"]*)"`).FindAllStringSubmatch(section, -1) {
+				got = append(got, link[1])
+			}
+			return got
+		}
+		for _, wait := range []time.Duration{0, 9 * time.Minute} {
+			time.Sleep(wait)
+			for i := range 6 {
+				c.count(i, "shop.test", traffic.Counts{Requests: 100, Successes: 99})
+			}
+			c.count(6, "shop.test", traffic.Counts{Requests: 100, Successes: 50})
+			if got, want := worst(), []string{c.keys[7], c.keys[6]}; !slices.Equal(got, want) {
+				t.Errorf("after %v: got %q, want %q", wait, got, want)
+			}
+		}
+		for i := range 6 {
+			c.ban(i, "shop.test")
+		}
+		c.says("/", "and 2 more in proxyfleet get cooldowns")
+	})
+}
+
+func TestACooldownHasOneLength(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCrawling(t, 2)
+		c.ban(0, "shop.test")
+		time.Sleep(2*time.Minute + 10*time.Second)
+		c.count(1, "shop.test", traffic.Counts{Requests: 100, Successes: 100})
+		for _, path := range []string{"/", "/targets/shop.test"} {
+			if got := read(t, c.page(path), mainElement); strings.Count(got, "8 min") < 2 || strings.Contains(got, "7 min") {
+				t.Errorf("%s: 7 min 50 s are shown as\n%s", path, got)
+			}
+		}
+	})
+}
+
+func TestPagesAMinuteAreThoseOfARunningCrawl(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCrawling(t, 1)
+		time.Sleep(time.Hour)
+		for range 30 {
+			time.Sleep(time.Second)
+			c.count(0, "shop.test", traffic.Counts{Requests: 2, Successes: 2})
+		}
+		c.says("/", "shop.test working 120 1 of 1")
+		time.Sleep(2 * time.Minute)
+		c.says("/", "shop.test idle – 1 of 1")
+	})
+}
+
+func TestOwnAddressHasNoLink(t *testing.T) {
+	c := newCrawling(t, 1)
+	c.Leases = directStore{c.store}
+	c.keys[0] = lease.DirectKey
+	c.count(0, "shop.test", traffic.Counts{Requests: 10, Bans: 10})
+	for _, path := range []string{"/", "/targets/shop.test"} {
+		if got := c.page(path); got.Code != http.StatusOK || regexp.MustCompile(`href="[^"]*direct`).MatchString(got.Body.String()) {
+			t.Errorf("%s gives %d:\n%s", path, got.Code, got.Body)
+		}
+	}
+	c.says("/targets/shop.test", "direct (no proxy) banned")
+}
+
+// directStore is a lease store in which a site has banned the host's own address.
+type directStore struct{ *lease.Memory }
+
+func (directStore) ListCooldowns(lease.CooldownFilter) []lease.CooldownInfo {
+	return []lease.CooldownInfo{{Cooldown: lease.Cooldown{Target: "shop.test", Until: time.Now().Add(time.Hour)}, Key: lease.DirectKey, Outcome: lease.Banned}}
 }
 
 func TestTargetInABrowser(t *testing.T) {
@@ -321,7 +425,7 @@ func TestListedProxiesAreShownByTheirAddress(t *testing.T) {
 		p.Annotations, p.Spec.Endpoint = map[string]string{proxy.ListedAnnotation: "true"}, &proxy.Endpoint{Host: "gate.test", Port: 8001 + int32(i)}
 	}
 	c.ban(0, "shop.test")
-	c.says("/", "Requests gate.test:8001 Cooldown: shop.test", "gate.test:8002 Ready")
+	c.says("/", "Requests gate.test:8001 Banned by shop.test", "gate.test:8002 Ready")
 	c.says("/proxies/"+c.keys[0], "default / gate.test:8001", "Name "+strings.TrimPrefix(c.keys[0], "default/"))
 }
 

@@ -252,7 +252,7 @@ func TestProxyPage(t *testing.T) {
 			"Last probes Probe Result Took Message 9 s ago dial 10.0 s no answer from 192.0.2.14:3128 within 10s " +
 			"39 s ago dial 10.0 s no answer from 192.0.2.14:3128 within 10s 69 s ago ok 204 83 ms " +
 			"Open leases Target Granted Expires shop.example.com 3 min ago in 2 min any target – in 4 min " +
-			"Cooldowns Target State Until news.example.org cooling down in 7 min maps.example.com on trial 1 min ago"
+			"Cooldowns Target State Ends news.example.org cooling down in 7 min maps.example.com on trial 1 min ago"
 		want = strings.Replace(want, "69 s ago", "1 min ago", 1)
 		text = regexp.MustCompile(`UID [0-9a-f-]{36}`).ReplaceAllString(text, "UID …")
 		if diff := cmp.Diff(want, text); diff != "" {

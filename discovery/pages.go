@@ -74,6 +74,9 @@ func (a *api) gatherFleet(ctx context.Context) (*page.Fleet, error) {
 	if store, ok := lease.As[targetStore](a.Leases); ok {
 		f.Paces = store.Paces()
 	}
+	if store, ok := lease.As[partStore](a.Leases); ok {
+		f.Cooling = store.ListCooldowns(lease.CooldownFilter{})
+	}
 	if a.Pools != nil {
 		f.Pools, _ = a.Pools(ctx) // a cluster without the CRD has none
 	}
@@ -91,7 +94,7 @@ func (a *api) targetPage(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	if t.Traffic == (traffic.Counts{}) && t.Diagnosis.Target == "" && len(t.Parts)+len(t.Cooldowns) == 0 {
+	if t.Traffic.Total == (traffic.Counts{}) && t.Diagnosis.Target == "" && len(t.Parts)+len(t.Cooldowns) == 0 {
 		return &problem{http.StatusNotFound, wire.NotFound, fmt.Sprintf("the fleet has no recent traffic for the target %.80q", t.Name)}
 	}
 	return a.pages.Target(w, rootPath(r), t)
@@ -99,10 +102,8 @@ func (a *api) targetPage(w http.ResponseWriter, r *http.Request) error {
 
 func (a *api) gatherTarget(ctx context.Context, name string) *page.Target {
 	t := &page.Target{Name: name, Labels: func(proxies ...string) []string { return label.In(ctx, a.Proxies, proxies...) }}
-	for _, row := range a.counted().Targets {
-		if row.Name == name {
-			t.Traffic = row.Total
-		}
+	if a.Traffic != nil {
+		t.Traffic = a.Traffic.Target(name)
 	}
 	for _, d := range a.diagnoses() {
 		if d.Target == name {

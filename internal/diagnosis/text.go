@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/text/amount"
 	"unicode"
 )
 
@@ -96,20 +98,7 @@ func names(proxies []Proxy) string {
 	return enumerate(parts)
 }
 
-// span formats a time with the precision that a reader needs.
-func span(d time.Duration) string {
-	switch {
-	case d < time.Second:
-		return fmt.Sprint(max(d.Milliseconds(), 1), " ms")
-	case d < 10*time.Second:
-		return strings.TrimSuffix(fmt.Sprintf("%.1f", d.Seconds()), ".0") + " s"
-	case d < 100*time.Second:
-		return fmt.Sprintf("%.0f s", d.Seconds())
-	case d < 100*time.Minute:
-		return fmt.Sprintf("%.0f min", d.Minutes())
-	}
-	return fmt.Sprintf("%.0f h", d.Hours())
-}
+func span(d time.Duration) string { return amount.Duration(d) }
 
 // hostsOf returns the pattern for the hosts of a target, or "" if its name is not that of a domain or an address.
 func hostsOf(target string) string {

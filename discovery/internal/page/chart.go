@@ -44,6 +44,18 @@ func fitted(s traffic.Summary) (series []traffic.Counts, step time.Duration) {
 	return s.Minutes[:], time.Minute
 }
 
+// chartOfTarget returns nil if the target had no requests in the last hour.
+func chartOfTarget(h traffic.History) *chart {
+	series := h.Series
+	if sum(series) == (traffic.Counts{}) {
+		return nil
+	}
+	if half := len(series) / 2; sum(series[:half]) == (traffic.Counts{}) {
+		series = series[half:]
+	}
+	return new(chartOf(series, h.Step))
+}
+
 // exact formats a multiple of a second.
 func exact(d time.Duration) string {
 	switch {
@@ -51,6 +63,8 @@ func exact(d time.Duration) string {
 		return "1 h"
 	case d > 0 && d%time.Minute == 0:
 		return fmt.Sprintf("%d min", d/time.Minute)
+	case d > 2*time.Minute:
+		return fmt.Sprintf("%d min %d s", d/time.Minute, d%time.Minute/time.Second)
 	}
 	return fmt.Sprintf("%d s", d/time.Second)
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -28,16 +27,12 @@ type crawl struct {
 	Targets     []crawlTarget
 	MoreTargets int
 	Worst       []worstProxy
+	MoreBanned  int
 }
 
 type crawlTarget struct {
 	Name, Href, Tone, State, Rate, Usable, Bytes string
 	Learned                                      []string
-}
-
-type worstProxy struct {
-	Name, Href, Success, Attempts string
-	Why                           why
 }
 
 func (f *Fleet) crawl() (c crawl) {
@@ -55,10 +50,7 @@ func (f *Fleet) crawl() (c crawl) {
 	c.Window = window(time.Since(s.RecentSince))
 	c.Targets = firstN(targets, crawlRows)
 	c.MoreTargets = max(0, len(targets)-crawlRows)
-	worst := f.Traffic.Worst(crawlRows - 1)
-	for i, name := range f.Labels(showEach(worst, func(r traffic.Row) string { return r.Name })...) {
-		c.Worst = append(c.Worst, f.worstProxy(worst[i], name))
-	}
+	c.Worst, c.MoreBanned = f.worstProxies()
 	return c
 }
 
@@ -94,14 +86,14 @@ func (f *Fleet) crawlTargets(s traffic.Summary) (rows []crawlTarget) {
 			recent[t.Name] = t.Recent
 		}
 	}
-	learned, minutes := f.learnedPaces(), max(time.Since(s.RecentSince), time.Second).Minutes()
+	learned := f.learnedPaces()
 	add := func(d traffic.Diagnosis) {
 		c := recent[d.Target]
 		delete(recent, d.Target)
 		row := crawlTargetOf(d, c, f.Available.Healthy)
 		row.Learned = limitsOf(learned[d.Target])
-		if c.Successes+c.Reported > c.Tunneled {
-			row.Rate = grouped(int64(float64(c.Pages())/minutes + 0.5))
+		if len(rows) < crawlRows {
+			row.Rate = f.rate(d, c, s.RecentSince)
 		}
 		rows = append(rows, row)
 	}
@@ -117,6 +109,20 @@ func (f *Fleet) crawlTargets(s traffic.Summary) (rows []crawlTarget) {
 		add(traffic.Diagnosis{Target: name, UsableProxies: f.Available.Usable(name)})
 	}
 	return rows
+}
+
+// rate returns the mean of the pages a minute of a target, from its counts since a time. It is empty if the target has no requests
+// now, or if they are all in tunnels.
+func (f *Fleet) rate(d traffic.Diagnosis, c traffic.Counts, since time.Time) string {
+	resting := d.State != "" && d.Requests == 0 && (d.State == traffic.Idle || c.Reported == 0)
+	if resting || c.Successes+c.Reported <= c.Tunneled {
+		return ""
+	}
+	covered := time.Since(since)
+	if began := f.Traffic.Target(d.Target).Since; began.After(since) {
+		covered = min(covered, time.Since(began)+time.Second) // its first batch has the second before
+	}
+	return grouped(int64(float64(c.Pages())/max(covered, time.Second).Minutes() + 0.5))
 }
 
 func crawlTargetOf(d traffic.Diagnosis, c traffic.Counts, healthy int) crawlTarget {
@@ -152,14 +158,6 @@ func limitsOf(p lease.LearnedPace) (lines []string) {
 	return lines
 }
 
-func (f *Fleet) worstProxy(r traffic.Row, label string) worstProxy {
-	namespace, name, _ := strings.Cut(r.Name, "/")
-	return worstProxy{
-		Name: label, Href: "./proxies/" + url.PathEscape(namespace) + "/" + url.PathEscape(name),
-		Success: amount.Share(r.Recent.Successes, r.Recent.Attempts()), Attempts: grouped(r.Recent.Attempts()), Why: f.whyHeld(r.Name),
-	}
-}
-
 // whyHeld names the longest cooldown of a proxy, or its suspension, if there is any.
 func (f *Fleet) whyHeld(key string) why {
 	if f.View == nil {
@@ -167,14 +165,14 @@ func (f *Fleet) whyHeld(key string) why {
 	}
 	view := f.View(key)
 	if !view.SuspendedUntil.IsZero() {
-		return why{Reason: "Suspended after failures", Left: span(time.Until(view.SuspendedUntil))}
+		return why{Reason: "Suspended after failures", Left: left(view.SuspendedUntil)}
 	}
 	cooling := slices.DeleteFunc(view.Cooldowns, func(c lease.Cooldown) bool { return c.HalfOpen })
 	if len(cooling) == 0 {
 		return why{}
 	}
 	longest := slices.MaxFunc(cooling, func(a, b lease.Cooldown) int { return a.Until.Compare(b.Until) })
-	w := why{Reason: clip(cmp.Or(longest.Target, "All targets"), maxName), Left: span(time.Until(longest.Until))}
+	w := why{Reason: clip(cmp.Or(longest.Target, "All targets"), maxName), Left: left(longest.Until)}
 	if len(cooling) > 1 {
 		w.Message = fmt.Sprintf("and %d more", len(cooling)-1)
 	}

@@ -71,8 +71,10 @@ type Fleet struct {
 	// View returns the cooldowns of a proxy.
 	View      func(key string) lease.View
 	Cooldowns func() int
-	Targets   func() []lease.TargetStats
-	Paces     []lease.LearnedPace
+	// Cooling has the cooldowns of all proxies.
+	Cooling []lease.CooldownInfo
+	Targets func() []lease.TargetStats
+	Paces   []lease.LearnedPace
 	// Traffic may be nil.
 	Traffic *traffic.Ledger
 	// Diagnoses has the worst target first.

@@ -13,6 +13,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/proxyfleet/fleet/internal/text/amount"
 	"github.com/proxyfleet/fleet/internal/text/message"
 )
 
@@ -156,12 +157,15 @@ func at(t time.Time) moment {
 	}
 	m.When = m.Age + " ago"
 	if ahead := time.Until(t); ahead > 0 {
-		m.When = "in " + span(ahead)
+		m.When = "in " + amount.Duration(ahead)
 	}
 	return m
 }
 
-// span formats a duration in its largest unit.
+// left formats the time until t. It rounds as the findings do, which may name the same time.
+func left(t time.Time) string { return amount.Duration(time.Until(t)) }
+
+// span formats an age in its largest unit.
 func span(d time.Duration) string {
 	switch {
 	case d < 0:

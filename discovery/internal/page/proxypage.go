@@ -65,6 +65,7 @@ type leaseRow struct {
 type cooldownRow struct {
 	Target, State string
 	Until         moment
+	Ended         bool
 }
 
 // Proxy answers with the page of a proxy. root is the relative path to the fleet's page. Unless explained, e has only the proxy.
@@ -95,7 +96,7 @@ func (r *Renderer) Proxy(w http.ResponseWriter, root string, record *proxy.Proxy
 	}
 	view.MoreLeases, view.MoreCooldowns = e.LeaseCount-len(view.Leases), e.CooldownCount-len(view.Cooldowns)
 	if !e.SuspendedUntil.IsZero() {
-		view.Cooldowns = append(view.Cooldowns, cooldownRow{targetOf(""), "suspended after failures", at(e.SuspendedUntil)})
+		view.Cooldowns = append(view.Cooldowns, cooldownRow{targetOf(""), "suspended after failures", at(e.SuspendedUntil), false})
 	}
 	return r.write(w, http.StatusOK, "proxy.html", view)
 }
@@ -202,6 +203,7 @@ func cooldownRowOf(c wire.Cooldown) cooldownRow {
 	row := cooldownRow{Target: targetOf(c.Target), State: "cooling down", Until: at(c.Until)}
 	if c.State == wire.HalfOpen {
 		row.State = "on trial"
+		row.Ended = true
 	}
 	return row
 }

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -22,7 +23,7 @@ const cooldownRows = 50
 type Target struct {
 	Name      string
 	Diagnosis traffic.Diagnosis
-	Traffic   traffic.Counts
+	Traffic   traffic.History
 	// Parts has what is learned about each part, by its name.
 	Parts     map[string]lease.LearnedPace
 	Cooldowns []lease.CooldownInfo
@@ -34,14 +35,21 @@ type targetPage struct {
 	frame
 	Target, State, Tone, Summary string
 	Findings                     findings
+	Since                        moment // of the figures
 	Figures                      []figure
-	Failures                     []failureRow
-	Parts                        []partRow
-	Cooldowns                    []targetCooldown
-	MoreCooldowns                int
+	Chart                        *chart // nil if the last hour had no requests
+	Answers                      []answerRow
+	// Argument is the target as a word of a POSIX shell.
+	Argument      string
+	Failures      []failureRow
+	Parts         []partRow
+	Cooldowns     []targetCooldown
+	MoreCooldowns int
 }
 
 type failureRow struct{ Party, Count, Meaning string }
+
+type answerRow struct{ Status, Count, Meaning string }
 
 type partRow struct{ Name, Pace, AtOnce, Quota string }
 
@@ -61,14 +69,17 @@ func targetHref(name string) string {
 
 // Target answers with the page of a target. root is the relative path to the fleet's page.
 func (r *Renderer) Target(w http.ResponseWriter, root string, t *Target) error {
-	d, c := t.Diagnosis, t.Traffic
+	d, c := t.Diagnosis, t.Traffic.Total
+	state := string(cmp.Or(d.State, traffic.Idle))
 	view := &targetPage{
 		frame:  frame{Title: clip(t.Name, maxName), Root: root, Refresh: 5},
-		Target: clip(t.Name, 256), State: string(cmp.Or(d.State, traffic.Idle)), Tone: toneOf(d.State), Summary: d.Summary,
+		Target: clip(t.Name, 256), State: strings.ToUpper(state[:1]) + state[1:], Tone: toneOf(d.State), Summary: d.Summary,
 		Figures: []figure{
 			{Name: "Pages", Value: grouped(c.Pages())}, {Name: "Assets", Value: grouped(c.Assets)}, {Name: "In tunnels", Value: grouped(c.Tunneled)},
 			{Name: "Refusals", Value: grouped(c.Bans + c.RateLimits)}, sizeFigure("Traffic", c.Sent+c.Received),
 		},
+		Since: at(t.Traffic.Since), Chart: chartOfTarget(t.Traffic), Answers: answerRows(t.Traffic.Answers),
+		Argument: "'" + strings.ReplaceAll(clip(t.Name, 256), "'", `'\''`) + "'",
 		Failures: failuresOf(c), Parts: t.partRows(), Cooldowns: t.cooldownRows(root), MoreCooldowns: max(0, len(t.Cooldowns)-cooldownRows),
 	}
 	for _, one := range d.Findings {
@@ -77,13 +88,38 @@ func (r *Renderer) Target(w http.ResponseWriter, root string, t *Target) error {
 	return r.write(w, http.StatusOK, "target.html", view)
 }
 
+func answerRows(all []traffic.Observation) []answerRow {
+	var total int64
+	for _, o := range all {
+		total += o.Count
+	}
+	meanings := map[traffic.Result]string{
+		traffic.OK: "Accepted", traffic.Forbidden: "Refused: a ban or a block page", traffic.RateLimited: "Refused: a rate limit",
+		traffic.SiteError: "An error of the site",
+	}
+	return showEach(all, func(o traffic.Observation) answerRow {
+		status := "Others"
+		if o.Status != 0 {
+			status = strings.TrimSpace(strconv.Itoa(o.Status) + " " + http.StatusText(o.Status))
+		}
+		return answerRow{status, withShare(o.Count, total), meanings[o.Result]}
+	})
+}
+
+// withShare formats a count with its share of a total.
+func withShare(n, total int64) string {
+	switch {
+	case n == 0:
+		return "0"
+	case n < (total+99)/100:
+		return grouped(n) + " (<1%)"
+	}
+	return grouped(n) + " (" + amount.Share(n, total) + ")"
+}
+
 func failuresOf(c traffic.Counts) []failureRow {
 	row := func(party string, n int64, meaning string) failureRow {
-		count := grouped(n)
-		if n > 0 {
-			count += " (" + amount.Share(n, c.Requests) + ")"
-		}
-		return failureRow{party, count, meaning}
+		return failureRow{party, withShare(n, c.Requests), meaning}
 	}
 	return []failureRow{
 		row("Site", c.FailedAtSite, "The last attempt got a refusal or a server error."),
@@ -127,7 +163,7 @@ func (t *Target) cooldownRows(root string) (rows []targetCooldown) {
 	all := slices.SortedStableFunc(slices.Values(t.Cooldowns), func(a, b lease.CooldownInfo) int { return b.Until.Compare(a.Until) })
 	all = firstN(all, cooldownRows)
 	for i, label := range t.Labels(showEach(all, func(c lease.CooldownInfo) string { return c.Key })...) {
-		link := proxyLink{label, root + (&url.URL{Path: "proxies/" + all[i].Key}).String()}
+		link := linkTo(root, all[i].Key, label)
 		rows = append(rows, targetCooldown{link, strings.ReplaceAll(string(all[i].Outcome), "_", " "), clip(all[i].Owner, maxName), at(all[i].Until)})
 	}
 	return rows
@@ -139,7 +175,7 @@ func quotaOf(q lease.Quota) string {
 	}
 	text := grouped(q.Remaining) + " of " + grouped(q.Limit) + " left"
 	if q.Reset > 0 {
-		text += ", renewed in " + span(max(q.Reset, time.Second))
+		text += ", renewed in " + amount.Duration(max(q.Reset, time.Second))
 	}
 	return text
 }

@@ -27,6 +27,14 @@ type targetRow struct {
 
 type proxyLink struct{ Name, Href string }
 
+// linkTo returns the link to the page of a proxy. The host's own address has no record, and so no page.
+func linkTo(root, key, label string) proxyLink {
+	if key == lease.DirectKey {
+		return proxyLink{Name: "direct (no proxy)"}
+	}
+	return proxyLink{label, root + (&url.URL{Path: "proxies/" + key}).String()}
+}
+
 func (f *Fleet) targetTable() targetTable {
 	if f.Targets == nil {
 		return targetTable{}
@@ -39,7 +47,7 @@ func (f *Fleet) targetTable() targetTable {
 func (f *Fleet) targetRow(s lease.TargetStats) targetRow {
 	var cooling []proxyLink
 	for i, label := range f.Labels(firstN(s.Cooling, coolingPerRow)...) {
-		cooling = append(cooling, proxyLink{label, (&url.URL{Path: "proxies/" + s.Cooling[i]}).String()})
+		cooling = append(cooling, linkTo("", s.Cooling[i], label))
 	}
 	return targetRow{
 		Name: clip(s.Name, 256), Grants: grouped(int(s.Grants)), Bans: grouped(int(s.Bans)), RateLimits: grouped(int(s.RateLimits)),

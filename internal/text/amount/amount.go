@@ -1,7 +1,11 @@
-// Package amount formats sizes and shares for the status page and the command line.
+// Package amount formats sizes, shares and times for the status page and the command line.
 package amount
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+	"time"
+)
 
 // Bytes formats a size in decimal units, which vendors bill by.
 func Bytes(n int64) string {
@@ -21,4 +25,19 @@ func Share(part, whole int64) string {
 		return ""
 	}
 	return fmt.Sprintf("%d%%", int(100*float64(part)/float64(whole)))
+}
+
+// Duration formats a time with the precision that a reader needs.
+func Duration(d time.Duration) string {
+	switch {
+	case d < time.Second:
+		return fmt.Sprint(max(d.Milliseconds(), 1), " ms")
+	case d < 10*time.Second:
+		return strings.TrimSuffix(fmt.Sprintf("%.1f", d.Seconds()), ".0") + " s"
+	case d < 100*time.Second:
+		return fmt.Sprintf("%.0f s", d.Seconds())
+	case d < 100*time.Minute:
+		return fmt.Sprintf("%.0f min", d.Minutes())
+	}
+	return fmt.Sprintf("%.0f h", d.Hours())
 }
