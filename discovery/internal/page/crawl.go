@@ -114,8 +114,9 @@ func (f *Fleet) crawlTargets(s traffic.Summary) (rows []crawlTarget) {
 // rate returns the mean of the pages a minute of a target, from its counts since a time. It is empty if the target has no requests
 // now, or if they are all in tunnels.
 func (f *Fleet) rate(d traffic.Diagnosis, c traffic.Counts, since time.Time) string {
-	resting := d.State != "" && d.Requests == 0 && (d.State == traffic.Idle || c.Reported == 0)
-	if resting || c.Successes+c.Reported <= c.Tunneled {
+	// A finding keeps a target from the state idle. Reported pages are no requests.
+	idle := d.State == traffic.Idle || d.State != "" && d.Requests == 0 && c.Reported == 0
+	if idle || c.Successes+c.Reported <= c.Tunneled {
 		return ""
 	}
 	covered := time.Since(since)

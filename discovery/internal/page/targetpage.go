@@ -94,7 +94,7 @@ func answerRows(all []traffic.Observation) []answerRow {
 		total += o.Count
 	}
 	meanings := map[traffic.Result]string{
-		traffic.OK: "Accepted", traffic.Forbidden: "Refused: a ban or a block page", traffic.RateLimited: "Refused: a rate limit",
+		traffic.OK: "Passed on to the client", traffic.Forbidden: "Refused: a ban or a block page", traffic.RateLimited: "Refused: a rate limit",
 		traffic.SiteError: "An error of the site",
 	}
 	return showEach(all, func(o traffic.Observation) answerRow {
