@@ -10,6 +10,8 @@ import (
 	"io"
 	"log/slog"
 	"os"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"go.opentelemetry.io/otel/trace"
@@ -94,5 +96,24 @@ Most other commands talk to a running server:
 	root.AddCommand(newRun(p), newGateway(p), newValidate(p.Providers), check.Command())
 	addVersion(root)
 	root.AddCommand(remote.Commands()...)
+	groupCommands(root)
 	return root
+}
+
+// groupCommands divides the help into sections. Cobra sorts each by name, so run has its own to come first. The generators of the
+// reference and of the man pages know a section by the last word of its title.
+func groupCommands(root *cobra.Command) {
+	for _, group := range []struct{ title, names string }{
+		{"Main Command:", "run"},
+		{"Crawl Commands:", "ca check gateway lease validate"},
+		{"Status Commands:", "explain get"},
+		{"Operator Commands:", "backup cooldown crds drain gc retry skip-cleanup"},
+	} {
+		root.AddGroup(&cobra.Group{ID: group.title, Title: group.title})
+		for _, cmd := range root.Commands() {
+			if slices.Contains(strings.Fields(group.names), cmd.Name()) {
+				cmd.GroupID = group.title
+			}
+		}
+	}
 }

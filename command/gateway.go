@@ -24,7 +24,7 @@ The password is a token from --clients-file, or the gateway's own token. The use
 
   session=NAME   sticky session: keep the same proxy
   target=NAME    record bans under this name (default: the registrable domain)
-  wait=30s       wait this long for a free proxy: 0s to 5m (default: 1m; 2m at a pace, 5m while a pool starts)
+  wait=30s       wait this long for a free proxy: 0s to 5m (default: 1m; 2m while the site is throttled, 5m while a pool starts)
   NAME=VALUE     use only proxies with this attribute`
 
 const gatewayExamples = `  proxyfleet gateway --server https://fleet.example.com:8090 --token-file token

@@ -2,6 +2,9 @@ package command
 
 import (
 	"os/exec"
+	"reflect"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -10,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
+	"github.com/proxyfleet/fleet/manifest"
 )
 
 func TestHelpOfEachCommandFitsAndIsComplete(t *testing.T) {
@@ -40,6 +44,45 @@ func TestHelpOfEachCommandFitsAndIsComplete(t *testing.T) {
 		}
 	}
 	check(newRoot(Program{}))
+}
+
+func TestCommandsAreGroupedWithRunFirst(t *testing.T) {
+	_, help := invoke(t, "--help")
+	if first := regexp.MustCompile(`Commands?:\n +(\S+)`).FindStringSubmatch(help); first == nil || first[1] != "run" {
+		t.Errorf("run is not the first command of\n%s", help)
+	}
+	for _, cmd := range newRoot(Program{}).Commands() {
+		if cmd.GroupID == "" && cmd.Name() != "version" {
+			t.Errorf("%s is in no group", cmd.Name())
+		}
+	}
+}
+
+// The last group of run takes each flag that no other names.
+func TestLastGroupHasOnlyTheFlagsOfProviders(t *testing.T) {
+	var o runOptions
+	var ofProviders pflag.FlagSet
+	o.addIntervalFlags(&ofProviders)
+	o.addProviderFlags(&ofProviders)
+	_, help := invoke(t, "run", "--help")
+	listed := regexp.MustCompile(`(?m)^ {2,6}(?:-\w, )?--([\w-]+)`).FindAllStringSubmatch(help[strings.LastIndex(help, "\n\n"):], -1)
+	if len(listed) == 0 {
+		t.Fatalf("the last group has no flags:\n%s", help)
+	}
+	for _, flag := range listed {
+		if ofProviders.Lookup(flag[1]) == nil {
+			t.Errorf("--%s is listed with the flags of providers", flag[1])
+		}
+	}
+}
+
+func TestHelpOfRuleNamesEachField(t *testing.T) {
+	words := regexp.MustCompile(`\w+`).FindAllString(newRun(Program{}).Flags().Lookup("rule").Usage, -1)
+	for field := range reflect.TypeFor[manifest.Target]().Fields() {
+		if name, _, _ := strings.Cut(field.Tag.Get("json"), ","); name != "name" && !slices.Contains(words, name) {
+			t.Errorf("%s is missing", name)
+		}
+	}
 }
 
 func TestWrappedExampleMeansTheSameToAShell(t *testing.T) {

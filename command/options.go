@@ -120,11 +120,13 @@ func (o *runOptions) addLeaseFlags(flags *pflag.FlagSet) {
 	cli.DurationVar(flags, &l.CooldownWindow, "cooldown-window", 10*time.Minute, "cooldown after a target first bans a proxy that it has never served, or a client reports a ban; setting it disables adaptive pacing, so a 429 also starts this cooldown")
 	flags.Float64Var(&l.CooldownFactor, "cooldown-factor", 2, "multiply the cooldown by `N` after each consecutive ban; 1 keeps it constant")
 	cli.DurationVar(flags, &l.MaxCooldown, "max-cooldown", 6*time.Hour, "maximum cooldown after consecutive bans")
-	flags.Func("rule", "set limits (interval, rate, maxPerProxy) or block-page matchers (blockedStatus, blockedHeader, blockedRedirect, blockedText) for a target, written as `NAME,FIELD=VALUE,...`, such as example.com,interval=200ms or *,maxPerProxy=2; may be repeated", o.addRule)
+	flags.Func("rule", "a target's rule as `NAME,FIELD=VALUE,...`, such as example.com,interval=200ms or *,maxPerProxy=2; the fields set "+
+		"limits (interval, rate, maxPerProxy, count, pace), cooldowns (cooldown, cooldownFactor, maxCooldown, retryAfter), proxies (selector, policy), "+
+		"retries (repeat) and block-page matchers (blockedStatus, blockedHeader, blockedRedirect, blockedText); may be repeated", o.addRule)
 	flags.Func("byte-limit", "bandwidth limit as `SIZE/PERIOD`, per day or month (UTC), for all proxies or those with given attributes, such as 5GB/month,fallback=true; may be repeated", o.addByteLimit)
 	flags.BoolVar(&o.byteLimitWait, "byte-limit-wait", false, "keep COMMAND running when a monthly limit has disabled all proxies; by default it is stopped and the run fails")
 	flags.TextVar(&o.policy, "lease-policy", o.policy,
-		"rotation `POLICY`: fewest-active, spread, fastest or random (default: round-robin for the gateway, leasehttp and Scrapy, otherwise fewest-active)")
+		"rotation `POLICY`: fewest-active, spread (round-robin), fastest or random (default: spread for the gateway, leasehttp and Scrapy, otherwise fewest-active)")
 }
 
 // addProviderFlags adds the flags of provider checks and garbage collection.

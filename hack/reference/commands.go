@@ -20,9 +20,6 @@ func commands(program string) (string, error) {
 		return "", err
 	}
 	all = slices.DeleteFunc(all, func(c command) bool { return len(c.subcommands) > 0 })
-	if i := slices.IndexFunc(all, func(c command) bool { return c.name == "proxyfleet run" }); i > 0 {
-		all = slices.Concat(all[i:i+1], all[:i], all[i+1:])
-	}
 	described := map[option]string{}
 	shared := flagTable(sharedFlags(all), sharedHeading, described)
 	var index [][]string

@@ -40,10 +40,10 @@ func parseHelp(name, help string) command {
 	text, rest, _ := strings.Cut(help, "\nUsage:\n")
 	c := command{name: name, text: strings.TrimSpace(text)}
 	for _, section := range helpSection.FindAllStringSubmatch("Usage:\n"+rest, -1) {
-		switch title, lines := section[1], section[2]; title {
-		case "Usage":
+		switch title, lines := section[1], section[2]; {
+		case title == "Usage":
 			c.usage = lines
-		case "Available Commands":
+		case strings.HasSuffix(title, " Commands"), strings.HasSuffix(title, " Command"):
 			for _, line := range commandLine.FindAllStringSubmatch(continuation.ReplaceAllString(lines, " "), -1) {
 				c.subcommands = append(c.subcommands, command{name: name + " " + line[1], summary: line[2]})
 			}
