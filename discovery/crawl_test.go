@@ -201,7 +201,7 @@ func TestPageOfATargetShowsOnlyItsOwnHistory(t *testing.T) {
 			t.Errorf("the chart lacks the requests:\n%s", body)
 		}
 		c.count(0, "it's", traffic.Counts{Requests: 1})
-		c.says("/targets/it's", `--arg target 'it'\''s'`)
+		c.says("/targets/it's", "--arg target 'TARGET'")
 	})
 }
 

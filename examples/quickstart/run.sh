@@ -10,9 +10,15 @@ fetch='curl -sS -x http://127.0.0.1:8888'
 await() {
 	count=$1
 	shift
+	waited=0
 	until [ "$(bin/proxyfleet get proxies --server http://127.0.0.1:8090 -o name "$@" 2>/dev/null | wc -l)" -ge "$count" ]; do
 		sleep 1
 		kill -0 $$ 2>/dev/null || return 1
+		waited=$((waited + 1))
+		if [ $waited = 20 ]; then
+			echo 'Still waiting for the proxies:'
+			bin/proxyfleet get proxies --server http://127.0.0.1:8090 || true
+		fi
 	done
 	sleep 1
 	kill -0 $$ 2>/dev/null
@@ -52,7 +58,8 @@ fi
 
 echo "Starting the three proxies of examples/quickstart/$fleet.yaml, and a site to crawl. The log is $state/fleet.log."
 mkdir -p -m 700 $state
-rm -f $state/$name.leases.db # or the demo would begin with the pace of the last one
+# The demo must not begin with the pace of the last one. A fleet that is still running keeps its file.
+bin/proxyfleet get proxies --server http://127.0.0.1:8090 >/dev/null 2>&1 || rm -f $state/$name.leases.db
 await 3 --phase Ready && demo && hints http://localhost:28480/ &
 exec bin/quickstart-target -ca-file $state/target-ca.pem -proxies "$proxies" -log $state/fleet.log \
 	bin/proxyfleet run -f examples/quickstart/$fleet.yaml --state $state/$name.db --log-format text \

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/proxyfleet/fleet/internal/limit"
 	"github.com/proxyfleet/fleet/internal/text/amount"
@@ -39,7 +40,7 @@ type targetPage struct {
 	Figures                      []figure
 	Chart                        *chart // nil if the last hour had no requests
 	Answers                      []answerRow
-	// Argument is the target as a word of a POSIX shell.
+	// Argument is the target as a word of any shell.
 	Argument      string
 	Failures      []failureRow
 	Parts         []partRow
@@ -79,13 +80,25 @@ func (r *Renderer) Target(w http.ResponseWriter, root string, t *Target) error {
 			{Name: "Refusals", Value: grouped(c.Bans + c.RateLimits)}, sizeFigure("Traffic", c.Sent+c.Received),
 		},
 		Since: at(t.Traffic.Since), Chart: chartOfTarget(t.Traffic), Answers: answerRows(t.Traffic.Answers),
-		Argument: "'" + strings.ReplaceAll(clip(t.Name, 256), "'", `'\''`) + "'",
+		Argument: shellArgument(t.Name),
 		Failures: failuresOf(c), Parts: t.partRows(), Cooldowns: t.cooldownRows(root), MoreCooldowns: max(0, len(t.Cooldowns)-cooldownRows),
 	}
 	for _, one := range d.Findings {
 		view.Findings.Others = append(view.Findings.Others, shownFinding{one, view.Tone})
 	}
 	return r.write(w, http.StatusOK, "target.html", view)
+}
+
+// shellArgument returns the name of a target for a command. Clients choose it, and no quoting is safe in all shells, so an unusual one is left
+// to the reader.
+func shellArgument(name string) string {
+	unusual := func(r rune) bool {
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune(".-_:", r)
+	}
+	if len(name) > 256 || strings.ContainsFunc(name, unusual) {
+		name = "TARGET"
+	}
+	return "'" + name + "'"
 }
 
 func answerRows(all []traffic.Observation) []answerRow {

@@ -49,7 +49,9 @@ func (c *crawl) fetch(ctx context.Context, page string) {
 			return
 		}
 	}
-	c.lost.Add(1)
+	if ctx.Err() == nil {
+		c.lost.Add(1)
+	}
 }
 
 // readCounts asks the shop, without a proxy, what it has refused.

@@ -65,7 +65,7 @@ func run(addresses []string) error {
 	fmt.Fprintf(table, "\n\tround-robin\tproxyfleet\t\n")
 	fmt.Fprintf(table, "pages\t%d\t%d\t\n", plain.got.Load(), ours.got.Load())
 	fmt.Fprintf(table, "refusals\t%d\t%d\t\n", plain.refusals, ours.refusals)
-	fmt.Fprintf(table, "lost pages\t%d\t%d\t\n", pages-plain.got.Load(), pages-ours.got.Load())
+	fmt.Fprintf(table, "lost pages\t%d\t%d\t\n", plain.lost.Load(), ours.lost.Load())
 	fmt.Fprintf(table, "banned addresses\t%d\t%d\t\n", plain.banned, ours.banned)
 	fmt.Fprintf(table, "learned pace\t-\t%s\t\n", pace)
 	return table.Flush()
@@ -90,6 +90,9 @@ func runBoth(ctx context.Context, plain, ours *crawl) {
 		case <-ticker.C:
 			fmt.Printf("  %2.0f s   round-robin: %v   proxyfleet: %v\n", time.Since(began).Seconds(), plain, ours)
 		case <-done:
+			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+				fmt.Printf("  The crawls were stopped after %v, before they had asked for all pages.\n", patience)
+			}
 			return
 		}
 	}

@@ -59,6 +59,7 @@ var reveals = []reveal{
 	{"provider/proxmox/client.go", "client.send", "shows the API its token"},
 	{"provider/internal/backend/request.go", "Access.MayExceed", "tells only whether a cloud-init document is large"},
 	{"provider/pod/pod.go", "settings.secret", "puts the hash of the password into the Secret of a pod"},
+	{"examples/quickstart/target/proxies.go", "newProxy", "logs in at the local proxy that it has started"},
 	{"examples/provider/provider.go", "Provider.plan", "refuses credentials that its cloud cannot take"},
 	{"examples/provider/provider.go", "Provider.Create", "tells the cloud the credentials that the proxy asks for"},
 }
