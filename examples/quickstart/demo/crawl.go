@@ -64,7 +64,9 @@ func (c *crawl) readCounts(ctx context.Context) error {
 	return err
 }
 
-func (c *crawl) String() string { return fmt.Sprintf("%3d pages, %3d lost", c.got.Load(), c.lost.Load()) }
+func (c *crawl) String() string {
+	return fmt.Sprintf("%3d pages, %3d lost", c.got.Load(), c.lost.Load())
+}
 
 func get(ctx context.Context, client *http.Client, page string) (string, error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, page, nil)

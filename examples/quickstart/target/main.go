@@ -116,7 +116,9 @@ func run(command []string, stderr io.Writer, failed <-chan error) (int, error) {
 	defer end()
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...)
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, stderr
+	cmd.Stdin = os.Stdin
+	cmd.Stdout = os.Stdout
+	cmd.Stderr = stderr
 	if err := cmd.Start(); err != nil {
 		return 0, err
 	}

@@ -29,7 +29,7 @@ func serveProxies(addresses, site []string, failed chan<- error) (stop func(), e
 	var servers []*http.Server
 	stop = func() {
 		for _, server := range servers {
-			server.Close()
+			_ = server.Close()
 		}
 		upstream.Close()
 	}
@@ -76,7 +76,8 @@ func basic(login string) string { return "Basic " + base64.StdEncoding.EncodeToS
 
 // tunnel passes a CONNECT and all that follows to another proxy.
 func tunnel(w http.ResponseWriter, r *http.Request, proxy string) {
-	far, err := net.DialTimeout("tcp", proxy, 10*time.Second)
+	dialer := net.Dialer{Timeout: 10 * time.Second}
+	far, err := dialer.DialContext(r.Context(), "tcp", proxy)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadGateway)
 		return
