@@ -84,7 +84,7 @@ func TestImage(t *testing.T) {
 
 	container := b.run("from", "--pull-never", "proxyfleet:test")
 	files, size := contents(t, b.run("mount", container))
-	if diff := cmp.Diff([]string{"etc/ssl/certs/ca-certificates.crt", "proxyfleet"}, files); diff != "" {
+	if diff := cmp.Diff([]string{"etc/ssl/certs/ca-certificates.crt", "licenses/LICENSE", "licenses/THIRD_PARTY_NOTICES", "proxyfleet"}, files); diff != "" {
 		t.Errorf("files in the image (-want +got):\n%s", diff)
 	}
 	if size > 100<<20 {

@@ -54,6 +54,7 @@ const (
 
 // serveLimited runs a server with a limit of 8 connections.
 func serveLimited(t *testing.T, log io.Writer) pipes {
+	t.Cleanup(func() { time.Sleep(time.Second) }) // in virtual time: net/http lingers on a connection whose body is unfinished
 	p := make(pipes)
 	cfg := Config{Logger: slog.New(slog.NewTextHandler(log, nil))}
 	l := newLimiter(p, 8, cfg.Logger)
