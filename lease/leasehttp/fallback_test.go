@@ -188,7 +188,7 @@ func TestFallbackIsSpared(t *testing.T) {
 	}{
 		"private pages":             {refusing(http.StatusForbidden, func(_, path string) bool { return strings.HasSuffix(path, "7") }), 3},
 		"client refused everywhere": {refusing(http.StatusForbidden, everyAddress), 3},
-		"429 for everybody":         {refusing(http.StatusTooManyRequests, everyAddress), 3},
+		"429 for every address":     {refusing(http.StatusTooManyRequests, everyAddress), 3},
 		"failing site":              {refusing(http.StatusInternalServerError, everyAddress), 0},
 		"three addresses banned":    {refusing(http.StatusForbidden, func(proxy, _ string) bool { return proxy <= "c" }), 0},
 	} {

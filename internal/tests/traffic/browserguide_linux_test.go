@@ -102,7 +102,7 @@ func TestBrowserGuideWithNode(t *testing.T) {
 	})
 }
 
-// Whoever has the certificate of the hash can pose as any site, so only a CA that never leaves the run gets one.
+// Chromium accepts any chain that contains the certificate of the hash, so the run offers a hash only for a CA that it has generated.
 func TestHashIsOnlyForAGeneratedCA(t *testing.T) {
 	u := newUser(t, world.Build(t), 1)
 	u.env = append(u.env, "PROXYFLEET_SPKI=inherited")
