@@ -14,14 +14,17 @@ import (
 	"testing"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/serializer"
 	apitypes "k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/watch"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/clientcmd"
+	watchtools "k8s.io/client-go/tools/watch"
 
 	"github.com/proxyfleet/fleet/api/v1alpha1"
 	"github.com/proxyfleet/fleet/controller"
@@ -45,16 +48,16 @@ type crowd struct {
 	began       time.Time // when the first was declared
 
 	mu       sync.Mutex
-	phases   map[string]proxy.Phase
-	turns    int // changes of objects to another phase
-	labelled int // changes of labels
-	moves    int // those of one that stays Ready: its latency moved
+	latest   map[string]*v1alpha1.Proxy // by name
+	turns    int                        // changes of objects to another phase
+	labelled int                        // changes of labels
+	moves    int                        // those of one that stays Ready: its latency moved
 }
 
 // The load that a fleet puts on its cluster. With few proxies the test checks the number of requests. With FIGURES=N it runs N
 // proxies at the default probe interval, and logs the figures of docs/design/measurements.md.
 func TestCrowd(t *testing.T) {
-	c := &crowd{size: 200, interval: time.Second, steady: 5 * time.Second, phases: map[string]proxy.Phase{}}
+	c := &crowd{size: 200, interval: time.Second, steady: 5 * time.Second}
 	if n, err := strconv.Atoi(os.Getenv("FIGURES")); err == nil {
 		c.size, c.interval, c.steady, c.measured = n, 30*time.Second, 5*time.Minute, true
 	} else {
@@ -72,6 +75,7 @@ func TestCrowd(t *testing.T) {
 // begin starts the cluster and the proxies, and makes the users.
 func (c *crowd) begin(t *testing.T, parts cluster.Config) {
 	c.clusterEnv = newClusterEnv(t, parts)
+	c.latest = map[string]*v1alpha1.Proxy{}
 	config, err := clientcmd.BuildConfigFromFlags("", c.cluster.Kubeconfig())
 	if err != nil {
 		t.Fatal(err)
@@ -129,37 +133,46 @@ func (c *crowd) enlist(user int) *server {
 	return s
 }
 
-// follow records the changes of objects until the test ends.
+// follow records the changes of objects until the test ends. The API server ends a watch that is slow. An informer may then list
+// the objects again, which merges changes, so this resumes the watch at its last version.
 func (c *crowd) follow() {
 	c.t.Helper()
-	informer := cache.NewSharedInformer(cache.NewListWatchFromClient(c.objects, "proxies", metav1.NamespaceAll, fields.Everything()), &v1alpha1.Proxy{}, 0)
-	_, err := informer.AddEventHandler(cache.ResourceEventHandlerFuncs{
-		AddFunc:    func(now any) { c.note(nil, now.(*v1alpha1.Proxy)) },
-		UpdateFunc: func(was, now any) { c.note(was.(*v1alpha1.Proxy), now.(*v1alpha1.Proxy)) },
-	})
+	source := cache.NewListWatchFromClient(c.objects, "proxies", metav1.NamespaceAll, fields.Everything())
+	listed, err := source.ListWithContext(c.t.Context(), metav1.ListOptions{})
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	ended := make(chan struct{})
-	go func() {
-		informer.RunWithContext(c.t.Context())
-		close(ended)
-	}()
-	c.t.Cleanup(func() { <-ended })
-	poll.For(c.t, func() string {
-		if !informer.HasSynced() {
-			return "the proxies are not followed"
+	list := listed.(*v1alpha1.ProxyList)
+	for i := range list.Items {
+		c.note(&list.Items[i])
+	}
+	watcher, err := watchtools.NewRetryWatcherWithContext(c.t.Context(), list.ResourceVersion, source)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	var following sync.WaitGroup
+	c.t.Cleanup(following.Wait)
+	following.Go(func() {
+		for event := range watcher.ResultChan() {
+			switch event.Type {
+			case watch.Added, watch.Modified:
+				c.note(event.Object.(*v1alpha1.Proxy))
+			case watch.Error:
+				c.t.Errorf("the watch of the proxies has lost changes: %v", apierrors.FromObject(event.Object))
+			case watch.Deleted, watch.Bookmark:
+			}
 		}
-		return ""
 	})
 }
 
-func (c *crowd) note(was, now *v1alpha1.Proxy) {
+// note records a new version of an object.
+func (c *crowd) note(now *v1alpha1.Proxy) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.phases[now.Name] = now.Status.Phase
+	was := c.latest[now.Name]
+	c.latest[now.Name] = now
 	switch {
-	case was == nil || was.ResourceVersion == now.ResourceVersion:
+	case was == nil:
 	case !maps.Equal(was.Labels, now.Labels):
 		c.labelled++
 	case now.Status.Phase == proxy.Ready && was.Status.Phase == proxy.Ready:
@@ -181,8 +194,8 @@ func (c *crowd) unready() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	counts := map[proxy.Phase]int{}
-	for _, p := range c.phases {
-		counts[p]++
+	for _, p := range c.latest {
+		counts[p.Status.Phase]++
 	}
 	if counts[proxy.Ready] == c.size {
 		return ""

@@ -22,7 +22,7 @@ import (
 // logs the figures of docs/design/measurements.md.
 func TestClusterOperations(t *testing.T) {
 	t.Parallel()
-	c := &crowd{size: 30, interval: 30 * time.Second, phases: map[string]proxy.Phase{}}
+	c := &crowd{size: 30, interval: 30 * time.Second}
 	if n, err := strconv.Atoi(os.Getenv("FIGURES")); err == nil {
 		c.size = n
 	}
