@@ -4,7 +4,7 @@
 //
 //	testreport quiet     print the result of each package, and the output of failed tests
 //	testreport verbose   print all output
-//	testreport summary   count the tests, and list why some were skipped
+//	testreport summary   count the tests, and list those that failed and why some were skipped
 package main
 
 import (

@@ -1,14 +1,22 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"maps"
 	"regexp"
 	"slices"
+	"strings"
 )
 
-var logLine = regexp.MustCompile(`^\s+\S+\.go:\d+: (.*)`)
+var logLine = regexp.MustCompile(`^\s+(\S+\.go:\d+): (.*)`)
+
+// The summary has this many messages of a failed test, and this many characters of each.
+const (
+	lastMessages  = 10
+	messageLength = 200
+)
 
 // summary has the results of tests and subtests over several runs. A test counts as skipped only if no run has executed it.
 type summary map[name]result
@@ -16,8 +24,19 @@ type summary map[name]result
 type name struct{ pkg, test string }
 
 type result struct {
-	action  string
-	message string // the last one, which for a skipped test is the reason
+	action   string
+	messages []message // the last ones; for a skipped test the very last is the reason
+}
+
+// message is the first line of what a test has logged.
+type message struct{ position, text string }
+
+// reason returns why a test was skipped.
+func (r result) reason() string {
+	if len(r.messages) == 0 {
+		return ""
+	}
+	return r.messages[len(r.messages)-1].text
 }
 
 func (s summary) add(e event) {
@@ -26,8 +45,9 @@ func (s summary) add(e event) {
 		return // a package counts only if it fails without a failed test, as when it does not compile
 	}
 	r := s[key]
-	if match := logLine.FindStringSubmatch(e.Output); match != nil {
-		r.message = match[1]
+	if match := logLine.FindStringSubmatch(e.Output); match != nil && r.action != "fail" {
+		r.messages = append(r.messages, message{match[1], match[2]})
+		r.messages = r.messages[max(len(r.messages)-lastMessages, 0):]
 	}
 	precedence := []string{"skip", "pass", "fail"}
 	if slices.Index(precedence, e.Action) > slices.Index(precedence, r.action) {
@@ -45,13 +65,28 @@ func (s summary) hasFailure(pkg string) bool {
 	return false
 }
 
+// printFailures repeats the failures, because the logs of servers can bury them in the output above.
+func (s summary) printFailures(out io.Writer) {
+	byName := func(a, b name) int { return cmp.Or(cmp.Compare(a.pkg, b.pkg), cmp.Compare(a.test, b.test)) }
+	for _, key := range slices.SortedFunc(maps.Keys(s), byName) {
+		if s[key].action != "fail" {
+			continue
+		}
+		fmt.Fprintln(out, "Failed:", strings.TrimSpace(key.pkg+" "+key.test))
+		for _, m := range s[key].messages {
+			fmt.Fprintf(out, "    %s: %.*s\n", m.position, messageLength, m.text)
+		}
+	}
+}
+
 func (s summary) print(out io.Writer) {
+	s.printFailures(out)
 	actions := map[string]int{}
 	reasons := map[string]int{}
 	for _, r := range s {
 		actions[r.action]++
 		if r.action == "skip" {
-			reasons[r.message]++
+			reasons[r.reason()]++
 		}
 	}
 	if len(reasons) > 0 {
