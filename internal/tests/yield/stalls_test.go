@@ -26,6 +26,7 @@ func stalls() []named {
 		return perSecond(rate).refusedBy(refuse(429)).blocking(5, 600, resetting).behaviour()
 	}
 	blocked := when(func(r *request) bool { return r.from < 3 }, blockPage())
+	wave := when(func(r *request) bool { return r.from < 4 && r.at >= seconds(20) }, refuse(403))
 	private := badURLs(0.07, 1, challenge(403))
 	return []named{
 		{"overrun-1x8", goal{ratio: floor, polite: true, lost: 0.04, seeds: 9}, crawl{answers: perSecond(2).behaviour(), proxies: 1, length: 120}},
@@ -60,6 +61,7 @@ func stalls() []named {
 		{"noisy-limit", atLeast(0.75), crawl{answers: firstOf(perSecond(0.6).behaviour(), atRandom(0.05, 429)), proxies: 8, length: 600}},
 		{"fail2ban-halved", goal{ratio: 2, noBan: true}, usualCrawl(changing(halved(0.8), 200, halved(0.4)))},
 		{"pausing-proxies", atLeast(0.8), crawl{exits: []exit{{away: span{3, 13}}, {away: span{15, 25}}, {away: span{27, 37}}}, workers: 4}},
+		{"ban-wave", goal{ratio: floor}, crawl{answers: wave, proxies: 7, workers: 16, once: true, length: 120}},
 		{"banned-sessions", atLeast(0.85), crawl{answers: burning(600, refuse(429)), sessions: true, proxies: 20, length: 300}},
 	}
 }
