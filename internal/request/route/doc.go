@@ -17,6 +17,9 @@
 //	Tunnel        opens a tunnel, and relays its bytes
 //	Delegate      leaves the sending to a client of the API
 //
+// These belong to this package, because the loop decides at each event of a race of hedged requests. A package for sending would
+// export about 30 methods.
+//
 // # The parts of a route
 //
 // Each part owns some state of one request, and has no pointer to the route.

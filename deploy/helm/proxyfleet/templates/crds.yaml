@@ -1,3 +1,4 @@
+{{- /* The CRDs are templates, because Helm never upgrades crds/. */}}
 {{- if .Values.crds.install }}
 {{- range $path, $_ := .Files.Glob "files/crds/crawl.example.com_*.yaml" }}
 {{- $crd := $.Files.Get $path | fromYaml }}
