@@ -10,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 )
 
 // outerNetwork is the variable that names the network namespace of the process that has called Isolate.
@@ -41,7 +42,7 @@ func Isolate(t *testing.T, hosts string, env ...string) {
 	script = append(script, `exec "$@"`)
 	pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(t.Name()), "/", "$/^") + "$"
 	cmd := exec.CommandContext(t.Context(), "sh", "-c", strings.Join(script, "; "), file,
-		os.Args[0], "-test.v", "-test.timeout=5m", "-test.run="+pattern)
+		os.Args[0], "-test.v", "-test.timeout="+innerTimeout(t).String(), "-test.run="+pattern)
 	cmd.Env = append(append(os.Environ(), outerNetwork+"="+outer, "GORACE=atexit_sleep_ms=0"), env...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS}
 	output, err := cmd.CombinedOutput()
@@ -59,4 +60,13 @@ func Isolate(t *testing.T, hosts string, env ...string) {
 		t.Fatal("the isolated test has not run")
 	}
 	t.Skipf("%s", skipped[1])
+}
+
+// innerTimeout returns the time that an isolated test may take, or 0 for any. It ends before the outer test, which can then print its stacks.
+func innerTimeout(t *testing.T) time.Duration {
+	deadline, ok := t.Deadline()
+	if !ok {
+		return 0
+	}
+	return time.Until(deadline) * 9 / 10
 }
