@@ -136,29 +136,30 @@ func (c *crowd) enlist(user int) *server {
 // follow records the changes of objects until the test ends. The API server ends a watch that is slow. An informer may then list
 // the objects again, which merges changes, so this resumes the watch at its last version.
 func (c *crowd) follow() {
-	c.t.Helper()
+	t := c.t // a subtest changes the field
+	t.Helper()
 	source := cache.NewListWatchFromClient(c.objects, "proxies", metav1.NamespaceAll, fields.Everything())
-	listed, err := source.ListWithContext(c.t.Context(), metav1.ListOptions{})
+	listed, err := source.ListWithContext(t.Context(), metav1.ListOptions{})
 	if err != nil {
-		c.t.Fatal(err)
+		t.Fatal(err)
 	}
 	list := listed.(*v1alpha1.ProxyList)
 	for i := range list.Items {
 		c.note(&list.Items[i])
 	}
-	watcher, err := watchtools.NewRetryWatcherWithContext(c.t.Context(), list.ResourceVersion, source)
+	watcher, err := watchtools.NewRetryWatcherWithContext(t.Context(), list.ResourceVersion, source)
 	if err != nil {
-		c.t.Fatal(err)
+		t.Fatal(err)
 	}
 	var following sync.WaitGroup
-	c.t.Cleanup(following.Wait)
+	t.Cleanup(following.Wait)
 	following.Go(func() {
 		for event := range watcher.ResultChan() {
 			switch event.Type {
 			case watch.Added, watch.Modified:
 				c.note(event.Object.(*v1alpha1.Proxy))
 			case watch.Error:
-				c.t.Errorf("the watch of the proxies has lost changes: %v", apierrors.FromObject(event.Object))
+				t.Errorf("the watch of the proxies has lost changes: %v", apierrors.FromObject(event.Object))
 			case watch.Deleted, watch.Bookmark:
 			}
 		}

@@ -14,7 +14,7 @@ var logLine = regexp.MustCompile(`^\s+(\S+\.go:\d+): (.*)`)
 
 // The summary has this many messages of a failed test, and this many characters of each.
 const (
-	lastMessages  = 10
+	lastMessages  = 30
 	messageLength = 200
 )
 
@@ -45,6 +45,9 @@ func (s summary) add(e event) {
 		return // a package counts only if it fails without a failed test, as when it does not compile
 	}
 	r := s[key]
+	if e.Action == "run" && r.action != "fail" {
+		r.messages = nil // those of an earlier run
+	}
 	if match := logLine.FindStringSubmatch(e.Output); match != nil && r.action != "fail" {
 		r.messages = append(r.messages, message{match[1], match[2]})
 		r.messages = r.messages[max(len(r.messages)-lastMessages, 0):]
