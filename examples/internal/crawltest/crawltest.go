@@ -23,8 +23,8 @@ const pages = 300
 
 // Trial is a site and a fleet. The fleet is the program of the quickstart, with Managed and External proxies.
 //
-// During the crawl, one proxy of each kind is banned, one of each is killed, one is rate-limited, one gets a CAPTCHA, and two are
-// added.
+// During the crawl, one proxy of each kind is banned, two are killed, one is deleted, one is rate-limited, one gets a CAPTCHA, and
+// two are added.
 type Trial struct {
 	t      testing.TB
 	ctx    context.Context // ends with the test
@@ -144,13 +144,13 @@ func (r *Trial) addresses() map[string]string {
 }
 
 // plan schedules the bans, failures and additions of proxies. They come one at a time, because the fleet may take a burst of refusals
-// for a rate limit or for bad URLs, and lose pages. The crawl TestStalls/ban-wave of internal/tests/yield measures that.
+// for a rate limit or for bad URLs, and lose pages. The crawl TestStalls/ban-wave of internal/tests/yield measures the slowdown.
 func (r *Trial) plan() {
 	made := r.addresses()
 	s := r.site
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.events[15] = func() { r.own["old-1"].Kill() } // before a refusal can pause the crawl
+	s.events[15] = func() { r.own["old-1"].Kill() }
 	s.events[30] = func() { s.banned[made["made-1"]] = http.StatusForbidden }
 	s.events[60] = func() { r.declare("made-1", "made-3", "made-4") } // made-2 is no more
 	s.events[80] = func() {
