@@ -51,7 +51,7 @@ overlay() {
 		overlay[${file/#internal/internal/released}]=$work/$1/$file
 	done
 	(cd "$work/$1" && sed -i.orig "s,\"$module/internal/,&released/," $programs $helpers)
-	# Like an unkeyed literal, a conversion between two struct types breaks on any added field. One internal package of 0.6.0 and 0.7.0 has one.
+	# Structs may gain fields, so the promise does not cover the conversion of a lease.Report that an internal package has had since 0.6.0.
 	(cd "$work/$1" && sed -i.orig 's/lease.Report(\*n.Report)/lease.Report{}/; s/(\*report)(n.Report)/new(report)/' $helpers)
 	echo '{"Replace": {'
 	for file in "${!overlay[@]}"; do

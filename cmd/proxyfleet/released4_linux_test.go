@@ -46,7 +46,8 @@ type storedByFourth struct {
 	storedByThird
 	Written     time.Time
 	Server, Run learned
-	Described   string // the ID of a lease that is to end with finish; since 0.6.0
+	Direct      *learned // by a run with --direct-first; since 0.8.0
+	Described   string   // the ID of a lease that is to end with finish; since 0.6.0
 
 	storedNetwork
 	folder string // has what the release wrote, in the form of thirdRelease. cache is that of a run with a command
@@ -54,13 +55,14 @@ type storedByFourth struct {
 
 // learned is what both a server and a run with a command keep.
 type learned struct {
-	Ban        storedCooldown
-	BanByTeam  storedCooldown     // at the same target; since 0.7.0
-	Intervals  map[string]float64 // in seconds, by URL; since 0.7.0
-	Pace       client.Pace        // of paced.test
-	PaceOfPart client.Pace        // of a part of parts.test; since 0.6.0
-	ByteLimits []traffic.ByteLimit
-	Sessions   []struct{ Login, Host, User string } // Login is for the gateway, and User for the proxy
+	Ban         storedCooldown
+	BanByTeam   storedCooldown     // at the same target; since 0.7.0
+	BanOfDirect storedCooldown     // of the host's own address, at the same target; since 0.8.0
+	Intervals   map[string]float64 // in seconds, by URL; since 0.7.0
+	Pace        client.Pace        // of paced.test
+	PaceOfPart  client.Pace        // of a part of parts.test; since 0.6.0
+	ByteLimits  []traffic.ByteLimit
+	Sessions    []struct{ Login, Host, User string } // Login is for the gateway, and User for the proxy
 }
 
 // TestDataOfFourthRelease checks that data of 0.4.0 also keeps its fallback proxies, learned paces and counts of bytes, and that a
@@ -85,6 +87,13 @@ func TestDataOfSeventhRelease(t *testing.T) {
 	storedNetwork{"127.73.0.", "22728"}.checkData(t, "0.7.0")
 }
 
+// TestDataOfEighthRelease checks that data of 0.8.0, which has the same formats, also keeps a paused pool, and that a run with
+// --direct-first finds its cache, with a ban of the host's own address.
+func TestDataOfEighthRelease(t *testing.T) {
+	t.Parallel()
+	storedNetwork{"127.74.0.", "32228"}.checkData(t, "0.8.0")
+}
+
 func (n storedNetwork) checkData(t *testing.T, versions ...string) {
 	serveAt(t, n.address("100"), n.serveListOfRun)
 	serveAt(t, n.address("1"), answerWithLogin)
@@ -95,14 +104,17 @@ func (n storedNetwork) checkData(t *testing.T, versions ...string) {
 		was.folder = folder
 		was.storedNetwork = n
 		t.Run(version+" server", was.checkServer)
-		t.Run(version+" run with a command", was.checkRun)
+		t.Run(version+" run with a command", func(t *testing.T) { was.checkRun(t, was.Run, "/run") })
+		if was.Direct != nil {
+			t.Run(version+" run with --direct-first", func(t *testing.T) { was.checkRun(t, *was.Direct, "/direct", "--direct-first") })
+		}
 	}
 }
 
 func (n storedNetwork) serveListOfRun(w http.ResponseWriter, r *http.Request) {
 	switch r.URL.Path {
 	case "/":
-	case "/run":
+	case "/run", "/direct":
 		fmt.Fprintln(w, "host,port,username,password,tag")
 		for _, user := range []string{"ann", "bob", "cy"} {
 			fmt.Fprintf(w, "%[2]s1,%[3]s,%[1]s,pass-%[1]s,%[1]s\n", user, n.prefix, n.port)
@@ -185,16 +197,17 @@ func checkFallbacksAreSpared(t *testing.T, api *client.Client) {
 	}
 }
 
-func (was storedByFourth) checkRun(t *testing.T) {
+// checkRun checks the cache of a run whose list has a path.
+func (was storedByFourth) checkRun(t *testing.T, run learned, list string, flags ...string) {
 	p, restored := was.restore(t)
-	address, gateway := p.runCommand(flagsOfFourth("--proxies", was.site()+"/run", "--proxies-probe-url", was.site()+"/",
-		"--byte-limit", "1GB/month", "--rule", "banned.test,pace=fixed"))
+	address, gateway := p.runCommand(append(flagsOfFourth("--proxies", was.site()+list, "--proxies-probe-url", was.site()+"/",
+		"--byte-limit", "1GB/month", "--rule", "banned.test,pace=fixed"), flags...))
 	api, err := client.New(client.Config{BaseURL: address})
 	testenv.Check(t, err)
 	(&server{t: t, client: api}).await(3, "Ready")
-	was.Run.check(t, api, gateway, was.Written)
-	was.Run.checkIntervals(t, address)
-	was.Run.checkByteLimits(t, api, restored)
+	run.check(t, api, gateway, was.Written)
+	run.checkIntervals(t, address)
+	run.checkByteLimits(t, api, restored)
 }
 
 // runCommand starts a run whose command lasts as long as the test, and returns the URLs of its API and its gateway.
@@ -315,14 +328,16 @@ func (was learned) checkBan(t *testing.T, api *client.Client, written time.Time)
 	for _, c := range list.Cooldowns {
 		got = append(got, storedCooldown{Proxy: c.Proxy, Target: c.Target, State: c.State, Result: c.Result, Until: c.Until, InARow: c.InARow})
 	}
-	slices.SortFunc(got, func(a, b storedCooldown) int { return strings.Compare(a.Proxy, b.Proxy) })
 	var want []storedCooldown
-	for _, ban := range []storedCooldown{was.Ban, was.BanByTeam} {
+	for _, ban := range []storedCooldown{was.BanOfDirect, was.Ban, was.BanByTeam} {
 		if ban.Proxy != "" {
 			ban.Until = written.Add(fourthReleaseBan)
 			want = append(want, ban)
 		}
 	}
+	byProxy := func(a, b storedCooldown) int { return strings.Compare(a.Proxy, b.Proxy) }
+	slices.SortFunc(got, byProxy)
+	slices.SortFunc(want, byProxy)
 	slack := 10*time.Minute + max(0, time.Until(written)) // on a clock behind the writer's, a cooldown is cut to its length
 	if diff := cmp.Diff(want, got, cmpopts.EquateApproxTime(slack)); diff != "" {
 		t.Errorf("the cooldowns have changed (-before +after):\n%s", diff)
