@@ -62,8 +62,8 @@ type Config struct {
 	// a large transfer. Each inspected request of HTTP/2 beyond the first of its connection counts as one. Defaults to [DefaultMaxConnections].
 	MaxConnections int
 	// Timeout is how long each proxy may take to open a tunnel or to begin a response. Defaults to [DefaultTimeout] for a tunnel. A
-	// response may then take ten minutes, and the request is not sent again after that. Meanwhile a silent GET gets one copy after
-	// 30 seconds, and an attempt ends if its proxy is silent too.
+	// response may then take ten minutes, and the request is not sent again after that. Meanwhile a GET gets one copy if its reused
+	// connection is silent for 30 seconds, or if its proxy shows no sign of life. At such a proxy, other requests end.
 	Timeout time.Duration
 	// Drain is how long tunnels and requests may continue after the context of [Gateway.Run] has ended. Defaults to 0.
 	Drain time.Duration

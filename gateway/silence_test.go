@@ -1,12 +1,15 @@
 package gateway_test
 
 import (
+	"context"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/pause"
@@ -35,7 +38,27 @@ func (f *fixture) timed(user, request string, headers ...string) string {
 	return fmt.Sprint(c, " in ", d)
 }
 
-func TestSilentGETGetsOneCopy(t *testing.T) {
+// warmPath is that of a page which is never slow.
+const warmPath = "/warm"
+
+// warmable adds that page to a site.
+func warmable(site http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != warmPath {
+			site(w, r)
+		}
+	}
+}
+
+// warm leaves an idle connection through each of some proxies, or through that of a session.
+func (f *fixture) warm(user string, proxies int) {
+	for range proxies {
+		f.equal("status of the fast page", f.ask(user, "GET http://shop.test"+warmPath).resp.StatusCode, http.StatusOK)
+		synctest.Wait()
+	}
+}
+
+func TestSilentGETOnPooledConnectionGetsOneCopy(t *testing.T) {
 	for name, c := range map[string]struct {
 		user    string
 		proxies string
@@ -50,8 +73,9 @@ func TestSilentGETGetsOneCopy(t *testing.T) {
 		virtual(t, func(f *fixture) {
 			var requests atomic.Int32
 			for proxy := range strings.FieldsSeq(c.proxies) {
-				f.proxy(proxy, f.relayTo(inTurn(&requests, silent, text("page"))), c.option)
+				f.proxy(proxy, f.relayTo(warmable(inTurn(&requests, silent, text("page")))), c.option)
 			}
+			f.warm(c.user, 2)
 			f.equal(name, f.timed(c.user, get+"item?id=1", "Cookie: id=1"), c.want)
 			f.equal("requests", requests.Load(), 2)
 		})
@@ -62,11 +86,8 @@ func TestSilentGETGetsOneCopy(t *testing.T) {
 func TestLateGETAtTheOnlyProxyGetsItsCopy(t *testing.T) {
 	virtual(t, func(f *fixture) {
 		var requests atomic.Int32
-		f.proxy("a", f.relayTo(text("page")))
-		for range 16 {
-			f.ask("", get)
-		}
-		f.proxy("a", f.relayTo(inTurn(&requests, silent, text("page"))))
+		f.proxy("a", f.relayTo(warmable(inTurn(&requests, silent, text("page")))))
+		f.warm("", 16)
 		f.equal("answer", f.timed("", get+"item"), "200 a in 30s")
 	})
 }
@@ -107,15 +128,19 @@ func TestCopyGivesNoWorseAnswer(t *testing.T) {
 			report time.Duration
 			copy   http.HandlerFunc
 		}{
-			{55 * time.Second, status(403)}, {55 * time.Second, status(404)}, {55 * time.Second, status(500)},
+			{55 * time.Second, status(403)}, {55 * time.Second, status(404)},
 			{55 * time.Second, http.RedirectHandler("/busy", http.StatusFound).ServeHTTP},
 			{5 * time.Minute, status(409)}, {5 * time.Minute, status(429)}, {5 * time.Minute, status(503)}, {5 * time.Minute, abort},
+			{5 * time.Minute, status(202)}, {5 * time.Minute, status(410)}, {5 * time.Minute, status(500)}, {5 * time.Minute, status(504)},
 		} {
 			virtual(t, func(f *fixture) {
-				site := inTurn(new(atomic.Int32), after(c.report, text("report")), c.copy)
+				var requests atomic.Int32
+				site := warmable(inTurn(&requests, after(c.report, text("report")), c.copy))
 				f.proxy("a", f.relayTo(site))
 				f.proxy("b", f.relayTo(site))
+				f.warm(user, 2)
 				f.equal("answer", f.timed(user, get+"report?id=1"), fmt.Sprint("200 a in ", c.report))
+				f.equal("there was a copy", requests.Load() > 1, true)
 			})
 		}
 	}
@@ -123,7 +148,8 @@ func TestCopyGivesNoWorseAnswer(t *testing.T) {
 
 func TestDeadConnectionDoesNotHoldBackTheAnswerToItsCopy(t *testing.T) {
 	virtual(t, func(f *fixture) {
-		f.proxy("a", f.relayTo(inTurn(new(atomic.Int32), silent, status(404))))
+		f.proxy("a", f.relayTo(warmable(inTurn(new(atomic.Int32), silent, status(404)))))
+		f.warm("", 1)
 		f.equal("answer", f.timed("", get+"item?id=1"), "404 a in 1m0s")
 	})
 }
@@ -131,10 +157,11 @@ func TestDeadConnectionDoesNotHoldBackTheAnswerToItsCopy(t *testing.T) {
 func TestProxyThatTurnsTheCopyDownKeepsTheReport(t *testing.T) {
 	for _, user := range []string{"", "session=s"} {
 		virtual(t, func(f *fixture) {
-			f.proxy("a", inTurn(new(atomic.Int32), after(90*time.Second, text("report")), func(w http.ResponseWriter, _ *http.Request) {
+			f.proxy("a", inTurn(new(atomic.Int32), status(200), after(90*time.Second, text("report")), func(w http.ResponseWriter, _ *http.Request) {
 				w.Header().Set("X-Squid-Error", "ERR_ACCESS_DENIED 0")
 				w.WriteHeader(http.StatusServiceUnavailable)
 			}))
+			f.warm(user, 1)
 			f.equal("answer", f.timed(user, get+"report?id=1"), "200 a in 1m30s")
 		})
 	}
@@ -144,6 +171,7 @@ func TestRepeatNoneGetsNoCopy(t *testing.T) {
 	virtual(t, func(f *fixture) {
 		requests := f.slowSite(2 * time.Minute)
 		f.equal("rule", f.store.SetTargets([]lease.Rule{{Name: "shop.test", Repeat: lease.RepeatNone}}), nil)
+		f.warm("", 4)
 		f.equal("page", f.ask("", get+"next?cursor=1").body, "report")
 		f.equal("requests", requests.Load(), 1)
 	})
@@ -161,6 +189,138 @@ func TestSiteThatIsAlwaysSlowGetsNoMoreCopies(t *testing.T) {
 		}
 		f.equal("requests", requests.Load(), 8)
 		f.equal("reports", &f.store.Faults, "")
+	})
+}
+
+func TestSlowAnswerStopsCopiesForAWhile(t *testing.T) {
+	virtual(t, func(f *fixture) {
+		requests := f.slowSite(50 * time.Second)
+		for _, c := range []struct {
+			pause    time.Duration
+			requests int
+		}{{0, 2}, {10 * time.Minute, 1}, {20 * time.Minute, 2}} {
+			advance(c.pause)
+			f.warm("session=s", 1)
+			requests.Store(0)
+			f.equal("page", f.ask("session=s", get+"report?id=1").body, "report")
+			f.equal(fmt.Sprint("requests after a pause of ", c.pause), requests.Load(), c.requests)
+		}
+	})
+}
+
+func TestHedgedRequestDoesNotReplaceAnExport(t *testing.T) {
+	for _, code := range []int{202, 410, 500} {
+		virtual(t, func(f *fixture) {
+			site := warmable(inTurn(new(atomic.Int32), after(2*time.Minute, text("file")), status(code)))
+			f.proxy("a", f.relayTo(site))
+			f.proxy("b", f.relayTo(site))
+			f.warm("", 16)
+			f.equal(fmt.Sprint("page beside a ", code), f.ask("", get+"export/1").body, "file")
+		})
+	}
+}
+
+func TestGETKeepsRunningBesideItsRetry(t *testing.T) {
+	for _, c := range []struct {
+		first, retry http.HandlerFunc
+		want         string
+	}{
+		{silent, text("page"), "200 b in 35s"},
+		{after(42*time.Second, text("report")), after(42*time.Second, text("report")), "200 a in 42s"},
+		{after(3*time.Minute, text("file")), status(410), "200 a in 3m0s"},
+	} {
+		virtual(t, func(f *fixture) {
+			f.proxy("a", inTurn(new(atomic.Int32), c.first, silent))
+			f.proxy("b", f.relayTo(c.retry))
+			f.equal("answer", f.timed("", get+"report?id=1"), c.want)
+			f.equal("retries", strings.Count(f.seen.String(), "b GET"), 1)
+		})
+	}
+}
+
+// trickle sends a byte every 20 seconds, for some time.
+func trickle(ctx context.Context, w io.Writer, d time.Duration) {
+	for range d / (20 * time.Second) {
+		if pause.For(ctx, 20*time.Second) {
+			io.WriteString(w, "x")
+		}
+	}
+}
+
+func TestBytesOnAnotherConnectionShowThatTheProxyIsAlive(t *testing.T) {
+	for _, other := range []string{get, connect} {
+		for flows, want := range map[time.Duration]string{3 * time.Minute: "200 a in 3m0s", time.Minute: "504 a in 1m40s"} {
+			virtual(t, func(f *fixture) {
+				download := func(w http.ResponseWriter, _ *http.Request) {
+					c, _, _ := http.NewResponseController(w).Hijack()
+					defer c.Close()
+					io.WriteString(c, "HTTP/1.1 200 OK\r\n\r\n")
+					trickle(f.Context(), c, flows)
+				}
+				f.proxy("a", inTurn(new(atomic.Int32), download, after(3*time.Minute, text("done")), silent))
+				c := f.open()
+				go io.WriteString(c, head("", other))
+				go io.Copy(io.Discard, c)
+				advance(time.Millisecond)
+				var answer *conn
+				d := took(func() { answer = f.ask("", post) })
+				f.equal(fmt.Sprint("POST beside ", other), fmt.Sprint(answer, " in ", d.Round(20*time.Second)), want)
+			})
+		}
+	}
+}
+
+func TestGreetingOfSOCKSShowsThatTheProxyIsAlive(t *testing.T) {
+	virtual(t, func(f *fixture) {
+		l := f.listen()
+		defer l.Close()
+		go func() {
+			for first := true; ; first = false {
+				c, err := l.Accept()
+				if err != nil {
+					return
+				}
+				go serveOneBySOCKS(c, first)
+			}
+		}()
+		f.declare("a", l.Addr().String(), func(c *lease.Candidate) { c.Endpoint.Scheme = "socks5" })
+		f.equal("answer", f.timed("", post), "200 a in 3m0s")
+	})
+}
+
+// serveOneBySOCKS answers the greeting. Only on the first connection does it open a tunnel, to a site that takes three minutes.
+func serveOneBySOCKS(c net.Conn, first bool) {
+	defer c.Close()
+	answer := func(text string, d time.Duration) {
+		c.Read(make([]byte, 4096))
+		time.Sleep(d)
+		io.WriteString(c, text)
+	}
+	answer("\x05\x00", 0)
+	if first {
+		answer("\x05\x00\x00\x01addrpp", 0)
+		answer("HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n", 3*time.Minute)
+	}
+	io.Copy(io.Discard, c)
+}
+
+func TestOtherExitsDoNotSpeakForThatOfAGET(t *testing.T) {
+	virtual(t, func(f *fixture) {
+		var requests atomic.Int32
+		f.proxy("a", func(w http.ResponseWriter, r *http.Request) {
+			switch {
+			case r.URL.Path == warmPath:
+			case r.URL.Path != "/item" || requests.Add(1) == 1:
+				silent(w, r)
+			}
+		}, func(c *lease.Candidate) { c.Endpoint.Rotating = true })
+		answer := make(chan string, 1)
+		go func() { answer <- f.timed("", get+"item?id=1") }()
+		for range 6 {
+			advance(8 * time.Second)
+			f.ask("", get+"warm")
+		}
+		f.equal("answer", <-answer, "200 a in 35s")
 	})
 }
 
@@ -200,10 +360,11 @@ func TestSlowPOSTOutlastsItsChecks(t *testing.T) {
 		checks []http.HandlerFunc
 		option func(*lease.Candidate)
 	}{
-		"refused":           {[]http.HandlerFunc{status(403)}, func(*lease.Candidate) {}},
-		"slow":              {[]http.HandlerFunc{after(8*time.Second, status(200))}, func(*lease.Candidate) {}},
-		"queued at a limit": {[]http.HandlerFunc{silent}, func(c *lease.Candidate) { c.Endpoint.MaxConnections = 1 }},
-		"some dead exits":   {[]http.HandlerFunc{silent, silent, status(200)}, func(c *lease.Candidate) { c.Endpoint.Rotating = true }},
+		"refused":                    {[]http.HandlerFunc{status(403)}, func(*lease.Candidate) {}},
+		"slow":                       {[]http.HandlerFunc{after(8*time.Second, status(200))}, func(*lease.Candidate) {}},
+		"only the probe is answered": {[]http.HandlerFunc{silent, status(503)}, func(*lease.Candidate) {}},
+		"queued at a limit":          {[]http.HandlerFunc{silent}, func(c *lease.Candidate) { c.Endpoint.MaxConnections = 1 }},
+		"some dead exits":            {[]http.HandlerFunc{silent, silent, status(200)}, func(c *lease.Candidate) { c.Endpoint.Rotating = true }},
 	} {
 		virtual(t, func(f *fixture) {
 			answers := append([]http.HandlerFunc{after(3*time.Minute, text("done"))}, c.checks...)
@@ -216,16 +377,18 @@ func TestSlowPOSTOutlastsItsChecks(t *testing.T) {
 
 func TestLongPollThatGivesWayToItsCopy(t *testing.T) {
 	virtual(t, func(f *fixture) {
-		f.proxy("a", f.relayTo(inTurn(new(atomic.Int32), after(31*time.Second, status(409)), after(50*time.Second, text("news")))))
+		f.proxy("a", f.relayTo(warmable(inTurn(new(atomic.Int32), after(31*time.Second, status(409)), after(50*time.Second, text("news"))))))
+		f.warm("", 1)
 		f.equal("answer", f.timed("", get+"updates?timeout=50"), "200 a in 1m20s")
 	})
 }
 
 func TestAbandonedLongPollsMoveNoSession(t *testing.T) {
 	virtual(t, func(f *fixture) {
-		f.proxy("a", f.relayTo(silent))
+		f.proxy("a", f.relayTo(warmable(silent)))
 		f.working("b")
 		for range 4 {
+			f.warm("session=s", 1)
 			c := f.open()
 			go io.WriteString(c, head("session=s", get+"poll", "Cookie: id=1"))
 			advance(34 * time.Second)
@@ -238,7 +401,7 @@ func TestAbandonedLongPollsMoveNoSession(t *testing.T) {
 
 func TestCopyAndChecksDoNotFillAProxyThatQueues(t *testing.T) {
 	eachVersionVirtually(t, func(v visitor) {
-		places, relay := make(chan struct{}, 2), v.relayTo(after(3*time.Minute, text("report")))
+		places, relay := make(chan struct{}, 2), v.relayTo(warmable(after(3*time.Minute, text("report"))))
 		v.proxy("a", inTurn(new(atomic.Int32), relay, status(200), func(w http.ResponseWriter, r *http.Request) {
 			if len(places) > 0 { // the copy has the last place
 				silent(w, r)
@@ -247,6 +410,8 @@ func TestCopyAndChecksDoNotFillAProxyThatQueues(t *testing.T) {
 			places <- struct{}{}
 			relay(w, r)
 		}))
+		v.read(v.Get(shop + "warm"))
+		synctest.Wait()
 		v.equal("page", v.read(v.Get(shop+"report?id=1")).body, "report")
 	})
 }

@@ -30,6 +30,9 @@ func (f *fixture) slowSite(d time.Duration) *atomic.Int32 {
 	var requests atomic.Int32
 	for _, name := range []string{"a", "b", "c", "d"} {
 		f.proxy(name, f.relayTo(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == warmPath {
+				return
+			}
 			requests.Add(1)
 			if pause.For(r.Context(), d) {
 				io.WriteString(w, "report")
@@ -44,7 +47,7 @@ func TestSlowAnswerIsAwaited(t *testing.T) {
 		eachVersionVirtually(t, func(v visitor) {
 			requests := v.slowSite(d)
 			v.equal("page", v.read(v.Get(shop+"report")).body, "report")
-			v.equal("requests", requests.Load(), 2)
+			v.equal("requests", requests.Load(), 1)
 			v.equal("reports", &v.store.Faults, "")
 		})
 	}
@@ -54,10 +57,10 @@ func TestDefaultTimeoutEndsTheRequest(t *testing.T) {
 	eachVersionVirtually(t, func(v visitor) {
 		requests := v.slowSite(time.Hour)
 		var c *conn
-		v.equal("time", took(func() { c = v.read(v.Get(shop + "report")) }).Round(time.Second), "10m30s")
+		v.equal("time", took(func() { c = v.read(v.Get(shop + "report")) }).Round(time.Second), 10*time.Minute)
 		v.equal("status", c.resp.StatusCode, http.StatusGatewayTimeout)
 		v.contains(c.body, "--gateway-timeout")
-		v.equal("requests", requests.Load(), 2)
+		v.equal("requests", requests.Load(), 1)
 	})
 }
 
@@ -73,7 +76,7 @@ func TestSlowPlainAnswerIsAwaited(t *testing.T) {
 	virtual(t, func(f *fixture) {
 		requests := f.slowSite(2 * time.Minute)
 		f.equal("page", f.ask("", get+"report?id=1").body, "report")
-		f.equal("requests", requests.Load(), 2)
+		f.equal("requests", requests.Load(), 1)
 	})
 }
 

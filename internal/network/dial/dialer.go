@@ -5,6 +5,7 @@
 package dial
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"net"
@@ -79,6 +80,35 @@ func (d Dialer) Tunnel(ctx context.Context, p Proxy, hostPort string) (conn net.
 		ahead = nil // frees the buffer
 	}
 	return tunnel, ahead, nil
+}
+
+// Ping waits for the proxy to answer without any site: it asks for a host that cannot exist. Any answer will do, so it reads one byte.
+func (d Dialer) Ping(ctx context.Context, p Proxy) error {
+	const nowhere = "proxyfleet.invalid"
+	if p.SOCKS() {
+		conn, _, err := d.Tunnel(ctx, p, nowhere+":80")
+		if err == nil {
+			Abort(conn)
+		}
+		return err
+	}
+	conn, err := d.Connect(ctx, p)
+	if err != nil {
+		return err
+	}
+	defer Abort(conn)
+	defer context.AfterFunc(ctx, func() { Abort(conn) })()
+	request := appendAll(nil, "HEAD http://", nowhere, "/ HTTP/1.1\r\nHost: ", nowhere, "\r\n")
+	if !p.anonymous() {
+		request = appendAll(request, "Proxy-Authorization: ", p.Authorization(), "\r\n")
+	}
+	if _, err = conn.Write(appendAll(request, "\r\n")); err == nil {
+		_, err = conn.Read(make([]byte, 1))
+	}
+	if err != nil {
+		return &Error{Stage: AskingHTTP, Err: cmp.Or(ctx.Err(), err)}
+	}
+	return nil
 }
 
 // splitDestination parses hostPort, and reports whether both protocols can carry it.

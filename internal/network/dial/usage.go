@@ -10,6 +10,7 @@ import (
 type Usage struct {
 	sent, received atomic.Int64
 	allowance      atomic.Pointer[Allowance] // nil without a byte limit
+	pulse          atomic.Pointer[Pulse]     // or nil
 }
 
 // Allowance is what a byte limit leaves to the connections through one proxy. It is safe for concurrent use.
@@ -28,6 +29,16 @@ func (u *Usage) Limit(a Allowance) {
 		u.allowance.Store(new(a))
 	} else if u.allowance.Load() != nil {
 		u.allowance.Store(nil)
+	}
+}
+
+// SetPulse makes the connections note their received bytes in a pulse, which may be nil.
+func (u *Usage) SetPulse(p *Pulse) { u.pulse.Store(p) }
+
+// NoteReceived tells the pulse that bytes have arrived. It must be called for those of an [Uncounted] connection.
+func (u *Usage) NoteReceived() {
+	if p := u.pulse.Load(); p != nil {
+		p.beat()
 	}
 }
 
@@ -66,6 +77,9 @@ type counted struct {
 func (c *counted) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	c.usage.received.Add(int64(n))
+	if n > 0 {
+		c.usage.NoteReceived()
+	}
 	if refusal := c.usage.spend(n); refusal != nil {
 		return 0, refusal
 	}

@@ -43,6 +43,8 @@ type End struct {
 type Tunnel struct {
 	// Answered, if set before Relay, is called before the first byte of the destination is passed on.
 	Answered func()
+	// Received, if set before Relay, is called whenever bytes of the destination have arrived.
+	Received func()
 	// Sending, if set before Relay, is called before bytes of the client are passed on, and may block. answered reports whether
 	// the destination has sent the previous ones. An error ends the tunnel. It does not see the rest of a long message.
 	Sending func(message []byte, answered bool) error
@@ -191,7 +193,7 @@ func (t *Tunnel) pass(to, from *side, message []byte) error {
 	if err := t.turnTo(from, message); err != nil {
 		return err
 	}
-	if n := int64(len(message)); from.bytes.Add(n) == n && from == &t.destination && t.Answered != nil {
+	if n := int64(len(message)); t.count(from, n) == n && from == &t.destination && t.Answered != nil {
 		t.Answered()
 	}
 	_, err := to.Conn.Write(message)
@@ -204,9 +206,17 @@ func (t *Tunnel) pass(to, from *side, message []byte) error {
 			break
 		}
 		n, err = io.CopyN(to.Conn, from.Conn, n)
-		from.bytes.Add(n)
+		t.count(from, n)
 	}
 	return err
+}
+
+// count adds to the bytes of a side, and returns their sum.
+func (t *Tunnel) count(from *side, n int64) int64 {
+	if from == &t.destination && t.Received != nil {
+		t.Received()
+	}
+	return from.bytes.Add(n)
 }
 
 // turnTo records the direction of a message, once that may pass.

@@ -2,10 +2,10 @@ package route
 
 import (
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/request/classify"
 	"github.com/proxyfleet/fleet/internal/request/upstream"
 	"github.com/proxyfleet/fleet/lease"
 )
@@ -14,11 +14,16 @@ import (
 // applies them. There are two kinds:
 //
 //   - A late request goes through a second proxy. The history suggests the time, from the usual answers of the site.
-//   - A silent request gets one more copy, on a new connection and far later. The copy may use the same proxy.
+//   - A silent request gets one more copy, on a new connection and far later, if its pooled connection may be dead or its proxy shows no
+//     sign of life. The copy may use the same proxy.
 
-// minCopyAfter is the time without an answer after which a request of a patient router gets a copy, even with a query or a cookie. Its
-// connection is then more likely dead than its page slow.
+// minCopyAfter is the time without an answer after which a request of a patient router gets a copy, even with a query or a cookie. A
+// pooled connection is then more likely dead than its page slow.
 const minCopyAfter = 30 * time.Second
+
+// slowMemory is for how long an answer that has taken minCopyAfter keeps the requests to its target from getting a copy. It outlasts the
+// wait for the next slow answer.
+const slowMemory = 15 * time.Minute
 
 // hedgeDelay returns the time after which a transfer is late, or 0 if it is not hedged. lateAfter is what the history suggests, or 0.
 // late counts the transfers of the request that are late already.
@@ -58,23 +63,32 @@ func mustStay(x *transfer, tied bool) bool {
 // lateWait returns for how long the late transfers may wait in all once the last transfer has ended, or 0 for no limit. If the site has
 // answered that transfer, such as with 404, a dead connection must not hold the answer back for all of a patient router's timeout.
 func lateWait(last *transfer, copyAfter time.Duration) time.Duration {
-	if last.sender.cfg.Patient && last.resp != nil && !saysBusy(last.resp.StatusCode) {
+	if last.sender.cfg.Patient && last.resp != nil && !mayConcernOriginal(last.resp.StatusCode) {
 		return 2 * copyAfter
 	}
 	return 0
 }
 
-// cannotConnect reports whether the proxy of a transfer is gone. A proxy that turns a connection down may only be at its limit.
-func cannotConnect(x *transfer, result classify.Result) bool {
-	if x.failure == nil || x.failure.By == Client {
-		return false
-	}
-	return x.attempt.proxySilent || (!result.Sent && (TimedOut(x.failure) || result.Kind == classify.Unusable) && x.failure.Status == 0)
+// mayCopy reports whether an attempt that stays silent may get a copy. Without Config.Patient it times out, and is retried.
+func mayCopy(cfg *Config, a *attempt, req *http.Request) bool {
+	return cfg.Patient && a.MayResend && mayOverlap(req)
 }
 
-// mayCopy reports whether a transfer that stays silent may get a copy. Without Config.Patient it times out, and is retried.
-func mayCopy(x *transfer) bool {
-	return x.sender.cfg.Patient && x.attempt.MayResend && mayOverlap(x.request)
+// needsCopy reports whether a silent transfer gets its copy. others are the transfers that wait for an answer beside it. A connection
+// that was opened for the request has not died in the pool, so its silence is that of the site.
+func needsCopy(silent *transfer, others []*transfer, after time.Duration) bool {
+	switch waited := silent.waited(); {
+	case silent.isProxySilent():
+		return len(others) == 0
+	case waited < after:
+		return false
+	case silent.attempt.Proxy == lease.DirectKey:
+		return true
+	case silent.sender.slowTargets.Get(silent.origin.Target):
+		return false
+	}
+	isNew := func(x *transfer) bool { return !x.exchange.Reused() }
+	return !isNew(silent) && !slices.ContainsFunc(others, isNew)
 }
 
 // copyAfter returns the time after which a request is silent. It leaves time for the hedged request that follows lateAfter.
@@ -87,6 +101,12 @@ func saysBusy(status int) bool {
 		return true
 	}
 	return false
+}
+
+// mayConcernOriginal reports whether the status of a copy or a hedged request may mean only that the site has the original: it is busy,
+// it has begun an export, or a link is used up. Such an answer does not replace that of the original.
+func mayConcernOriginal(status int) bool {
+	return saysBusy(status) || status == http.StatusAccepted || status == http.StatusGone || status >= http.StatusInternalServerError
 }
 
 // mayOverlap reports whether a site may work on a request twice concurrently, and is expected to answer it immediately.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"iter"
 	"net/http"
 	"slices"
 	"sync/atomic"
@@ -40,7 +41,7 @@ func (r *race) start(x *transfer, body io.ReadCloser, lateAfter time.Duration) t
 	default:
 		x.gate.permits = permitsFor(x.request, x.attempt.Repeat)
 	}
-	x.send(body, patience > 0 || len(r.late) > 0 || mayCopy(x))
+	x.send(body, patience > 0 || len(r.late) > 0 || mayCopy(x.sender.cfg, x.attempt, x.request))
 	return patience
 }
 
@@ -55,8 +56,12 @@ func (r *race) leaveBehind(next *transfer) {
 }
 
 // first waits for x or a late transfer. It returns nil if x has been connecting, or waiting for the response, for longer than the
-// patience. A patience of 0 has no end.
+// patience, or if its proxy is silent. A patience of 0 has no end.
 func (r *race) first(x *transfer, patience time.Duration) *transfer {
+	var proxySilent <-chan struct{}
+	if patience > 0 {
+		proxySilent = x.exchange.ProxySilent()
+	}
 	for {
 		var overdue <-chan time.Time
 		if patience > 0 {
@@ -67,6 +72,8 @@ func (r *race) first(x *transfer, patience time.Duration) *transfer {
 			return x
 		case <-r.done():
 			return r.winner.Load()
+		case <-proxySilent:
+			return nil
 		case <-overdue:
 			if x.exchange.Waited() >= patience {
 				return nil
@@ -75,8 +82,8 @@ func (r *race) first(x *transfer, patience time.Duration) *transfer {
 	}
 }
 
-// awaitSilence returns the first transfer whose request has had no answer for some time. It returns nil as soon as x is done, a late
-// transfer wins, or none is running. x may be nil.
+// awaitSilence returns the first transfer that needs a copy, as a rule after some time without an answer. It returns nil as soon as x is
+// done, a late transfer wins, or none is running. x may be nil.
 func (r *race) awaitSilence(x *transfer, after time.Duration) *transfer {
 	var done <-chan struct{}
 	if x != nil {
@@ -84,8 +91,19 @@ func (r *race) awaitSilence(x *transfer, after time.Duration) *transfer {
 	}
 	for {
 		oldest, waited := r.longestWaiting(x)
-		if oldest == nil || waited >= after {
+		if oldest == nil {
+			return nil
+		}
+		proxySilent := oldest.exchange.ProxySilent()
+		if oldest.isProxySilent() {
+			proxySilent = nil
+		}
+		if needsCopy(oldest, r.waitingBeside(oldest, x), after) {
 			return oldest
+		}
+		review := after // the others may end meanwhile
+		if waited < after {
+			review -= waited
 		}
 		select {
 		case <-done:
@@ -93,31 +111,44 @@ func (r *race) awaitSilence(x *transfer, after time.Duration) *transfer {
 		case <-r.done():
 			return nil
 		case <-oldest.exchange.Done():
-		case <-time.After(after - waited):
+		case <-proxySilent:
+		case <-time.After(review):
 		}
 	}
 }
 
-// longestWaiting returns the running transfer that has waited longest for an answer, or nil. One that has not sent its request has not
-// waited. x is the current transfer, or nil.
+// longestWaiting returns the running transfer that has waited longest for an answer, or nil. x is the current transfer, or nil.
 func (r *race) longestWaiting(x *transfer) (oldest *transfer, waited time.Duration) {
-	consider := func(other *transfer) {
-		if other == nil || !other.isRunning() {
-			return
-		}
-		var d time.Duration
-		if other.exchange.Sent() {
-			d = other.exchange.Waited()
-		}
-		if oldest == nil || d > waited {
+	for other := range r.running(x) {
+		if d := other.waited(); oldest == nil || d > waited {
 			oldest, waited = other, d
 		}
 	}
-	for _, late := range r.late {
-		consider(late)
-	}
-	consider(x)
 	return oldest, waited
+}
+
+// waitingBeside returns the other running transfers that have sent their request. x is the current transfer, or nil.
+func (r *race) waitingBeside(one, x *transfer) (others []*transfer) {
+	for other := range r.running(x) {
+		if other != one && other.exchange.Sent() {
+			others = append(others, other)
+		}
+	}
+	return others
+}
+
+// running returns the transfers that may still get their answer. x is the current transfer, or nil.
+func (r *race) running(x *transfer) iter.Seq[*transfer] {
+	return func(yield func(*transfer) bool) {
+		for _, late := range r.late {
+			if late.isRunning() && !yield(late) {
+				return
+			}
+		}
+		if x != nil && x.isRunning() {
+			yield(x)
+		}
+	}
 }
 
 // isRunning reports whether a late transfer may still get its answer.
@@ -135,7 +166,10 @@ func markLate(x *transfer) {
 func (r *race) markSilent(x *transfer) {
 	r.hasCopy.Store(true)
 	x.attempt.silent = true
-	if x.exchange.Reused() {
+	switch {
+	case x.isProxySilent():
+		x.attempt.Result.Shed = false // the site has not turned it away
+	case x.exchange.Reused():
 		x.attempt.Result = classify.Result{}
 	}
 }
@@ -225,13 +259,13 @@ func (r *race) prefer(winner, latest *transfer) {
 }
 
 // settle applies the result of a transfer to the late ones. They count as unanswered only if it has got the page before it was late itself,
-// or if it is a copy that their own proxy has given no connection.
+// or if it is a copy that has ended with them at their silent proxy.
 func (r *race) settle(x *transfer, result classify.Result, lateAfter time.Duration) {
-	if x.attempt.repeatsLogin() && cannotConnect(x, result) {
+	if x.attempt.repeatsLogin() && x.attempt.proxySilent {
 		r.cancel(nil)
 		return
 	}
-	served := result.Kind.Succeeded() && result.Status < http.StatusBadRequest
+	served := result.Kind.Succeeded() && result.Status < http.StatusBadRequest && !mayConcernOriginal(result.Status)
 	if r.isCopying() { // a site may redirect the copy to a page that says "busy"
 		served, lateAfter = served && result.Kind != classify.Redirected, cmp.Or(lateAfter, givenUpAfter)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/recent"
 	"github.com/proxyfleet/fleet/internal/request/meter"
 	"github.com/proxyfleet/fleet/internal/request/upstream"
 )
@@ -20,6 +21,8 @@ type sender struct {
 	classifier classifier
 	observer   observer
 	sendTimes  sendTimes
+
+	slowTargets recent.Map[string, bool] // those that have lately taken minCopyAfter to answer
 }
 
 // via describes an attempt to package upstream.
@@ -27,7 +30,7 @@ func (s *sender) via(request *Request, a *attempt) upstream.Via {
 	via := upstream.Via{
 		Proxy: a.Proxy, Lease: &a.Lease.Lease, Client: request.Client, Session: request.Session, Address: request.Address,
 		TunnelTimeout: a.exitPatience, MayResend: a.MayResend, Certified: request.Certified,
-		NewConnection: a.afterSilence,
+		NewConnection: a.afterSilence, KeepsRunning: a.keepsRunning,
 	}
 	if a.repeatsLogin() {
 		via.Original = a.copyOf.exchange

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/proxyfleet/fleet/internal/request/blockpage"
 	"github.com/proxyfleet/fleet/internal/request/classify"
@@ -43,6 +44,24 @@ func (x *transfer) isRunning() bool {
 	}
 }
 
+// waited returns for how long the site has had the request.
+func (x *transfer) waited() time.Duration {
+	if !x.exchange.Sent() {
+		return 0
+	}
+	return x.exchange.Waited()
+}
+
+// isProxySilent reports whether the transfer goes on although its proxy shows no sign of life.
+func (x *transfer) isProxySilent() bool {
+	select {
+	case <-x.exchange.ProxySilent():
+		return true
+	default:
+		return false
+	}
+}
+
 // receive returns the result of a transfer that is done. attempts is how many the route has made.
 func (x *transfer) receive(attempts int) classify.Result {
 	x.attempt.Pending = false
@@ -50,6 +69,9 @@ func (x *transfer) receive(attempts int) classify.Result {
 	resp, took, err := x.exchange.Response()
 	if err != nil {
 		return x.failWithoutResponse(x.explain(err))
+	}
+	if took >= minCopyAfter {
+		x.sender.slowTargets.Put(x.origin.Target, true, slowMemory)
 	}
 	if e := x.accept(resp); e != nil {
 		return x.fail(e)

@@ -102,6 +102,7 @@ func (t *Tunnel) newRelay(client forward.End) *forward.Tunnel {
 	relay := rt.relays.New(client, forward.End{Conn: conn, Ahead: t.far.Ahead})
 	if bare {
 		flow.Bypass(relay, len(t.far.Ahead))
+		relay.Received = t.usage.NoteReceived
 	}
 	flow.Conn = relay
 	rt.meter.Open(flow)

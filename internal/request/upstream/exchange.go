@@ -32,6 +32,7 @@ type Exchange struct {
 	request *http.Request // the caller's
 	conn    *conn
 	slot    *slot
+	pulse   *dial.Pulse  // of its proxy; nil without Config.CheckAfter
 	body    *requestBody // or nil
 	guarded bool         // it is sent in the background, where no caller could recover
 
@@ -248,9 +249,6 @@ func (x *Exchange) dialTunnel(address string) (net.Conn, error) {
 	conn, _, err := d.Tunnel(ctx, proxyOf(endpoint, cfg.ProxyTLS), address) // HTTP and TLS servers send nothing ahead
 	if err == nil {
 		x.via.Hooks.TunnelOpened()
-		if original := x.via.Original; original != nil { // the proxy is at work, whatever becomes of a check under way
-			original.watch.beginWait()
-		}
 		x.setStage(Securing)
 	}
 	return conn, err
@@ -276,6 +274,15 @@ func (x *Exchange) peer() peer {
 
 // Done is closed when the header of the response has arrived, or sending has failed.
 func (x *Exchange) Done() <-chan struct{} { return x.done }
+
+// ProxySilent returns a channel that is closed if the exchange has Via.KeepsRunning, and would have ended without that because its proxy
+// shows no sign of life. It must not be called before Send.
+func (x *Exchange) ProxySilent() <-chan struct{} {
+	if x.watch == nil {
+		return nil
+	}
+	return x.watch.silent
+}
 
 // Response returns the result, once Done is closed. took is the time from having a connection to the header.
 func (x *Exchange) Response() (resp *http.Response, took time.Duration, err error) {

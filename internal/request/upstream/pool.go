@@ -12,6 +12,7 @@ import (
 	"github.com/proxyfleet/fleet/internal/custom/panics"
 	"github.com/proxyfleet/fleet/internal/network/dial"
 	"github.com/proxyfleet/fleet/internal/pause"
+	"github.com/proxyfleet/fleet/internal/recent"
 	"github.com/proxyfleet/fleet/internal/resources"
 	"github.com/proxyfleet/fleet/lease"
 )
@@ -67,6 +68,8 @@ type Via struct {
 	MayResend bool
 	// NewConnection keeps an exchange from the idle connections, which may have died in silence.
 	NewConnection bool
+	// KeepsRunning means that an exchange without a response does not end if its proxy is silent; see [Exchange.ProxySilent].
+	KeepsRunning bool
 	// Original is the silent exchange of which this one is a copy with the same proxy and login, or nil. It has been sent.
 	Original *Exchange
 	// Hooks must be set for an exchange.
@@ -95,6 +98,7 @@ type Pool struct {
 	idle       idleConns
 	slots      slotTable
 	keepAlives keepAlives
+	pulses     recent.Map[string, *dial.Pulse] // by proxy
 
 	life context.Context // ends at Close
 	stop context.CancelFunc
@@ -116,10 +120,26 @@ func (p *Pool) Open(via Via, req *http.Request) *Exchange {
 	slot := p.slots.occupy(req.Context(), via.Proxy, via.Lease.Proxy.MaxConnections, via.SlotWait)
 	x := newExchange(p, via, req)
 	x.slot = slot
+	x.pulse = p.pulseOf(via.Proxy)
 	x.conn = p.connFor(x)
 	x.conn.begin(x)
 	x.conn.usage.Limit(via.Allowance)
+	x.conn.usage.SetPulse(x.pulse)
 	return x
+}
+
+// pulseOf returns the pulse that the connections through a proxy share, or nil if the pool makes no checks.
+func (p *Pool) pulseOf(proxy string) (pulse *dial.Pulse) {
+	if p.cfg.CheckAfter == 0 {
+		return nil
+	}
+	p.pulses.Update(proxy, pulseMemory, func(known *dial.Pulse) *dial.Pulse {
+		if pulse = known; pulse == nil {
+			pulse = dial.NewPulse()
+		}
+		return pulse
+	})
+	return pulse
 }
 
 // connFor returns an idle connection for an exchange, or one that is yet to be dialed.
@@ -184,10 +204,11 @@ func (t *Tunnel) Close() {
 // Tunnel opens a tunnel, whose bytes are counted in usage. Tunnels are never reused.
 func (p *Pool) Tunnel(ctx context.Context, via Via, hostPort string, usage *dial.Usage) (*Tunnel, *Failure) {
 	usage.Limit(via.Allowance)
+	usage.SetPulse(p.pulseOf(via.Proxy))
 	return p.openTunnel(ctx, via, hostPort, usage)
 }
 
-// openTunnel is like Tunnel, but leaves the allowance of usage as it is.
+// openTunnel is like Tunnel, but leaves the allowance and the pulse of usage as they are.
 func (p *Pool) openTunnel(ctx context.Context, via Via, hostPort string, usage *dial.Usage) (*Tunnel, *Failure) {
 	bounded, cancel := context.WithTimeout(ctx, p.tunnelTimeout(&via))
 	defer cancel()

@@ -5,8 +5,12 @@ import (
 	"context"
 	"errors"
 	"net"
+	"slices"
 	"sync/atomic"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/network/dial"
+	"github.com/proxyfleet/fleet/internal/pause"
 )
 
 const (
@@ -14,6 +18,10 @@ const (
 	minCheckTime = 10 * time.Second
 	// exitChecks is how many checks a rotating proxy gets concurrently, because each may meet another exit, and some of those are dead.
 	exitChecks = 3
+	// probeAfter is the time after which a check without an answer gets a probe beside it.
+	probeAfter = 2 * time.Second
+	// pulseMemory is for how long the pool keeps the pulse of a proxy after it has last opened an exchange or a tunnel there.
+	pulseMemory = 24 * time.Hour
 )
 
 // IsProxySilent reports whether an exchange has ended without data because its proxy has not answered a check either. That is a timeout.
@@ -26,15 +34,17 @@ func (proxySilentError) Error() string {
 }
 func (proxySilentError) Timeout() bool { return true }
 
-// watchdog tells a slow site from a dead proxy. When an exchange has waited for data for Config.CheckAfter, it asks the proxy for a
-// tunnel to the same host, with the same login. Without any answer the exchange ends. It checks only once, because each check of a
-// long poll or a quiet stream may be wrong.
+// watchdog tells a slow site from a dead proxy. When an exchange has waited for Config.CheckAfter, and no connection through its proxy
+// has received a byte meanwhile, it checks the proxy. It asks for a tunnel to the same host, with the same login. A busy site can leave
+// that unanswered, so a probe follows that needs no site. Without any answer or byte, the exchange ends. It checks only once, because
+// each check of a long poll or a quiet stream may be wrong.
 //
 // It is safe for concurrent use. A nil watchdog does nothing.
 type watchdog struct {
-	x     *Exchange
-	timer *time.Timer
-	since atomic.Int64 // the age of the exchange when its wait began, or -1 while it does not wait
+	x      *Exchange
+	timer  *time.Timer
+	since  atomic.Int64  // the age of the exchange when its wait began, or -1 while it does not wait
+	silent chan struct{} // see Exchange.ProxySilent; nil without Via.KeepsRunning
 }
 
 // newWatchdog returns a watchdog for an exchange that is about to be sent, or nil if it makes no check. A copy shares the check of its
@@ -53,6 +63,9 @@ func newWatchdog(x *Exchange) *watchdog {
 		return nil
 	}
 	w := &watchdog{x: x}
+	if x.via.KeepsRunning {
+		w.silent = make(chan struct{})
+	}
 	w.endWait() // connecting has its own timeouts
 	w.timer = time.AfterFunc(after, w.inspect)
 	w.timer.Reset(after) // orders the assignment before the call of inspect
@@ -80,58 +93,80 @@ func (w *watchdog) stop() {
 
 // inspect checks the proxy if that is due, and otherwise sets the timer again.
 func (w *watchdog) inspect() {
-	x, since := w.x, w.since.Load()
-	left := x.pool.cfg.CheckAfter
-	if since >= 0 {
-		left -= x.Age() - time.Duration(since)
-	}
-	switch {
+	x, after := w.x, w.x.pool.cfg.CheckAfter
+	switch silence := w.silence(); {
 	case x.ctx.Err() != nil:
-	case left > 0:
-		w.timer.Reset(left)
-	case x.isProxySilent() && w.since.Load() == since:
+	case silence < after:
+		w.timer.Reset(after - silence)
+	case x.hearsFromProxy(), w.silence() < after:
+	case x.via.KeepsRunning && x.Stage() < Receiving:
+		close(w.silent)
+	default:
 		x.cancel(proxySilentError{})
 	}
 }
 
-// isProxySilent reports whether the proxy ignores a request for a tunnel to the site. A proxy at its limit of connections may queue
-// that, and so is not asked.
-func (x *Exchange) isProxySilent() bool {
-	if x.slot.isProxyFull() {
-		return false
+// silence returns for how long the exchange has waited without a byte from its proxy. The bytes of other exits do not count for an
+// exchange that keeps running, because its own exit may be dead, and a wrong result costs only a retry.
+func (w *watchdog) silence() time.Duration {
+	x, since := w.x, w.since.Load()
+	if since < 0 {
+		return 0
 	}
-	checks := 1
-	if x.via.Lease.Proxy.Rotating {
-		checks = exitChecks
+	waited := x.Age() - time.Duration(since)
+	if x.via.Lease.Proxy.Rotating && x.via.KeepsRunning && x.Stage() < Receiving {
+		return waited
 	}
-	ctx, cancel := context.WithCancel(x.request.Context()) // that of the exchange has its trace
-	defer cancel()
-	defer context.AfterFunc(x.ctx, cancel)()
-	silent := make(chan bool, checks)
-	for range checks {
-		go func() { silent <- x.ignoresTunnel(ctx) }()
-	}
-	for range checks {
-		if !<-silent {
-			return false
-		}
-	}
-	return true
+	return min(waited, x.pulse.Silence())
 }
 
-// ignoresTunnel makes one check. A slow proxy gets twice the time that it has taken for the connection of the exchange.
+// hearsFromProxy checks the proxy, and reports whether it answers. A slow one gets twice the time that it has taken for the connection
+// of the exchange. A proxy at its limit of connections may queue a check, and so is not asked.
+func (x *Exchange) hearsFromProxy() bool {
+	if x.slot.isProxyFull() {
+		return true
+	}
+	checks := []func(context.Context) bool{x.ignoresProbe, x.ignoresTunnel}
+	if x.via.Lease.Proxy.Rotating {
+		checks = append(checks, slices.Repeat(checks[1:], exitChecks-1)...)
+	}
+	limit := min(max(minCheckTime, 2*time.Duration(x.conn.dialTime.Load())), x.pool.cfg.DialTimeout)
+	ctx, cancel := context.WithTimeout(x.request.Context(), limit) // that of the exchange has its trace
+	defer cancel()
+	defer context.AfterFunc(x.ctx, cancel)()
+	ignored := make(chan bool, len(checks))
+	for _, check := range checks {
+		go func() { ignored <- check(ctx) }()
+	}
+	for range checks {
+		if !<-ignored {
+			return true
+		}
+	}
+	return false
+}
+
+// ignoresTunnel reports whether a request for a tunnel to the site has no answer when ctx ends.
 func (x *Exchange) ignoresTunnel(ctx context.Context) bool {
 	via, to := x.via, x.request.URL
-	via.TunnelTimeout = max(minCheckTime, 2*time.Duration(x.conn.dialTime.Load()))
-	via.SlotWait = 0
+	via.TunnelTimeout, via.SlotWait = 0, 0
 	port := "80"
 	if to.Scheme == "https" {
 		port = "443"
 	}
 	tunnel, failure := x.pool.openTunnel(ctx, via, cmp.Or(via.Address, net.JoinHostPort(to.Hostname(), cmp.Or(to.Port(), port))), x.Usage())
 	if failure != nil {
-		return failure.Cause == Dial && TimedOut(failure.Err)
+		return TimedOut(failure.Err)
 	}
 	tunnel.Close()
 	return false
+}
+
+// ignoresProbe is like ignoresTunnel, for a request that needs no site. It waits first, because the proxy may log that as an error.
+func (x *Exchange) ignoresProbe(ctx context.Context) bool {
+	if !pause.For(ctx, probeAfter) {
+		return true
+	}
+	dialer := dial.Dialer{DialContext: x.pool.cfg.dialContext, Usage: x.Usage()}
+	return TimedOut(dialer.Ping(ctx, proxyOf(x.via.Lease.Proxy, x.pool.cfg.ProxyTLS)))
 }

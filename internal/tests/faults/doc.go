@@ -4,5 +4,6 @@
 //	go test -v ./internal/tests/faults                                        # one line for each cell
 //	go test -v ./internal/tests/faults -run 'Matrix/header-silent/always/gateway/query' -trace
 //
-// limits_test.go lists the cells that cannot keep a promise, and docs/design/reliability.md explains them.
+// limits_test.go lists the cells that cannot keep a promise, and docs/design/reliability.md explains them. lookalike_test.go has the
+// healthy crawls that look like a fault.
 package faults

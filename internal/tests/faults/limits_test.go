@@ -30,10 +30,16 @@ func (c cell) promise() promise {
 	if c.kind == tunnel && (afterHandshake || c.fault == fault{atHandshake, silent}) {
 		p.named, p.leaves = false, false
 	}
-	// The original and its one copy may both hang.
-	if c.fault == (fault{atHeader, silent}) && !lasting && c.kind != post && c.kind != tunnel && (c.front == viaGateway || c.kind == session) {
+	// A session retries a silent request once, and both attempts may hang.
+	if c.fault == (fault{atHeader, silent}) && !lasting && c.kind == session {
 		p.mayLose = 2
 		p.within = 11 * time.Minute
+	}
+	// Silence on a connection that was opened for a GET looks like a slow report, and gets no copy.
+	if c.hangsOnNewConnection() {
+		p.mayLose = c.lossToSilence()
+		p.within = 11 * time.Minute
+		p.named = false
 	}
 	// Silence behind a proxy that passes its check looks like a slow report or a long poll.
 	if c.front == viaGateway && c.kind != tunnel && c.manner == silent && c.looksSlow() {
@@ -42,6 +48,32 @@ func (c cell) promise() promise {
 	}
 	return p
 }
+
+// hangsOnNewConnection reports whether a GET may have no answer on a new connection through a proxy that passes its check, and no hedged
+// request to end that. There is none while the usual time of the site is unknown.
+func (c cell) hangsOnNewConnection() bool {
+	switch {
+	case c.front != viaGateway, c.manner != silent, c.kind == post, c.kind == tunnel:
+		return false
+	case c.step == atConnect: // a proxy gets an http URL without a CONNECT
+		return c.kind == relayed && c.extent == nowAndThen
+	}
+	return c.step == atHeader && (c.extent != later || !c.isHedged())
+}
+
+// lossToSilence returns how many pages a cell of hangsOnNewConnection may lose.
+func (c cell) lossToSilence() int {
+	switch {
+	case c.extent != nowAndThen:
+		return 1
+	case c.isHedged():
+		return 2
+	}
+	return pages / oneIn
+}
+
+// isHedged reports whether a late request gets a hedged request.
+func (c cell) isHedged() bool { return c.kind == plain || c.kind == relayed || c.kind == image }
 
 // looksSlow reports whether no copy through another connection or proxy can end a silence.
 func (c cell) looksSlow() bool {

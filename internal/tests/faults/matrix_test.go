@@ -69,6 +69,11 @@ func TestMatrix(t *testing.T) {
 			t.Run(c.String(), func(t *testing.T) { c.check(t, k) })
 		}
 	}
+	for _, l := range lookAlikes() {
+		for _, kind := range l.kinds {
+			t.Run(fmt.Sprint("look-alike/", l.name, "/", kind), func(t *testing.T) { l.check(t, k, kind) })
+		}
+	}
 }
 
 // newKeys returns keys that are valid in virtual time, and whose handshakes are cheap.
@@ -98,15 +103,20 @@ func (c cell) inBubble(t *testing.T, k keys, run func(context.Context, *testing.
 	})
 }
 
+// traceTo logs to a test if the flag trace is set.
+func (n *network) traceTo(t *testing.T) {
+	if *trace {
+		n.logf = func(format string, args ...any) {
+			fmt.Fprintf(t.Output(), "%7.2f %s\n", time.Since(n.began).Seconds(), fmt.Sprintf(format, args...))
+		}
+	}
+}
+
 func (c cell) check(t *testing.T, k keys) {
 	var f *fleet
 	var ours, theirs result
 	c.inBubble(t, k, func(ctx context.Context, t *testing.T, n *network) {
-		if *trace {
-			n.logf = func(format string, args ...any) {
-				fmt.Fprintf(t.Output(), "%7.2f %s\n", time.Since(n.began).Seconds(), fmt.Sprintf(format, args...))
-			}
-		}
+		n.traceTo(t)
 		f = newFleet(ctx, t, n, c, k)
 		ours = crawl(ctx, n, f.fetcher(c))
 		time.Sleep(time.Second)

@@ -82,11 +82,13 @@ type network struct {
 	site   *tls.Config
 	began  time.Time
 	logf   func(format string, args ...any)
+	habit  habit // of a look-alike
 
 	mu       sync.Mutex
 	dials    [proxies]int
-	arrivals map[int]int // by page
-	hits     int         // of the fault
+	arrivals map[int]int  // by page
+	hits     int          // of the fault
+	atWork   [proxies]int // slow pages
 }
 
 // dialer returns a function that connects to the proxy of a port. The proxies work until life ends.
@@ -217,12 +219,15 @@ func (c *connection) serveProxy(ctx context.Context) {
 		return
 	}
 	_, _ = io.Copy(io.Discard, r.Body)
+	c.awaitAdmission(ctx, r)
 	switch m := c.reach(ctx, atConnect, c.proxy, c.number); {
 	case m == refused:
 		io.WriteString(c.socket, "HTTP/1.1 503 Service Unavailable\r\nX-Squid-Error: ERR_CONNECT_FAIL 111\r\nContent-Length: 0\r\n\r\n")
 	case m == login:
 		io.WriteString(c.socket, "HTTP/1.1 407 Proxy Authentication Required\r\nContent-Length: 0\r\n\r\n")
 	case c.suffers(m):
+	case r.URL.Hostname() != host:
+		io.WriteString(c.socket, "HTTP/1.1 503 Service Unavailable\r\nX-Squid-Error: ERR_DNS_FAIL 0\r\nContent-Length: 0\r\n\r\n")
 	case r.Method != http.MethodConnect:
 		c.serveSite(ctx, c.socket, in, r)
 	default:
@@ -263,11 +268,17 @@ func (c *connection) serveSite(ctx context.Context, out io.Writer, in *bufio.Rea
 		if c.suffers(c.reach(ctx, atHeader, page, nth)) {
 			return
 		}
+		if status := c.habit.again; status != 0 && c.habit.isSlow(page) && nth > 1 {
+			fmt.Fprintf(out, "HTTP/1.1 %d %s\r\nContent-Length: 0\r\n\r\n", status, http.StatusText(status))
+			continue
+		}
+		c.work(ctx, atHeader, page)
 		body := contentOf(page)
 		fmt.Fprintf(out, "HTTP/1.1 200 OK\r\n%sContent-Length: %d\r\n\r\n%s", headerFor(r, closes), len(body), body[:len(body)/2])
 		if c.suffers(c.reach(ctx, atBody, page, nth)) {
 			return
 		}
+		c.work(ctx, atBody, page)
 		io.WriteString(out, body[len(body)/2:])
 		if closes || c.suffers(c.reach(ctx, whileIdle, page, nth)) {
 			return
