@@ -272,6 +272,7 @@ func TestBytesOnAnotherConnectionShowThatTheProxyIsAlive(t *testing.T) {
 
 func TestGreetingOfSOCKSShowsThatTheProxyIsAlive(t *testing.T) {
 	virtual(t, func(f *fixture) {
+		defer advance(time.Hour) // for the site, if the request ends early
 		l := f.listen()
 		defer l.Close()
 		go func() {
@@ -364,6 +365,7 @@ func TestSlowPOSTOutlastsItsChecks(t *testing.T) {
 		"slow":                       {[]http.HandlerFunc{after(8*time.Second, status(200))}, func(*lease.Candidate) {}},
 		"only the probe is answered": {[]http.HandlerFunc{silent, status(503)}, func(*lease.Candidate) {}},
 		"queued at a limit":          {[]http.HandlerFunc{silent}, func(c *lease.Candidate) { c.Endpoint.MaxConnections = 1 }},
+		"the probe has no place":     {[]http.HandlerFunc{silent}, func(c *lease.Candidate) { c.Endpoint.MaxConnections = 2 }},
 		"some dead exits":            {[]http.HandlerFunc{silent, silent, status(200)}, func(c *lease.Candidate) { c.Endpoint.Rotating = true }},
 	} {
 		virtual(t, func(f *fixture) {

@@ -129,12 +129,14 @@ func (p *Pool) Open(via Via, req *http.Request) *Exchange {
 }
 
 // pulseOf returns the pulse that the connections through a proxy share, or nil if the pool makes no checks.
-func (p *Pool) pulseOf(proxy string) (pulse *dial.Pulse) {
+func (p *Pool) pulseOf(proxy string) *dial.Pulse {
 	if p.cfg.CheckAfter == 0 {
 		return nil
 	}
+	var pulse *dial.Pulse
 	p.pulses.Update(proxy, pulseMemory, func(known *dial.Pulse) *dial.Pulse {
-		if pulse = known; pulse == nil {
+		pulse = known
+		if pulse == nil {
 			pulse = dial.NewPulse()
 		}
 		return pulse

@@ -164,9 +164,13 @@ func (x *Exchange) ignoresTunnel(ctx context.Context) bool {
 
 // ignoresProbe is like ignoresTunnel, for a request that needs no site. It waits first, because the proxy may log that as an error.
 func (x *Exchange) ignoresProbe(ctx context.Context) bool {
-	if !pause.For(ctx, probeAfter) {
-		return true
+	pause.For(ctx, probeAfter)
+	if pause.Ended(ctx) || x.slot.isProxyFull() { // the request for a tunnel may have taken the last place
+		return false
 	}
+	slot := x.pool.slots.occupy(ctx, x.via.Proxy, x.via.Lease.Proxy.MaxConnections, 0)
+	defer slot.release()
+	x.pool.makeRoom(slot)
 	dialer := dial.Dialer{DialContext: x.pool.cfg.dialContext, Usage: x.Usage()}
 	return TimedOut(dialer.Ping(ctx, proxyOf(x.via.Lease.Proxy, x.pool.cfg.ProxyTLS)))
 }
