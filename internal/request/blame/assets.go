@@ -11,25 +11,25 @@ import (
 const (
 	// maxAssetHosts is how many hosts can each have a third of the pages.
 	maxAssetHosts = 3
-	// A trial passes with trialRefused refusals of assets, and fails when trialServed in a row are served.
-	trialRefused, trialServed = 3, 4
-	// With at most fewAssets for each page, one refusal is enough, and patientTrial replaces trialServed. A wrong result then costs little,
-	// unlike in a browser.
-	fewAssets, patientTrial = 2, 16
+	// fewAssets is the most assets for each page that may join the pages. More, as in a browser, would hide a limit that only pages have.
+	fewAssets = 2
+	// trialServed is how many assets in a row end a trial if they are served.
+	trialServed = 16
 )
 
 // joinedAssets says which assets belong to a site of pages. Most sites limit only their pages, so assets begin as a part of their own. Where one
 // limit counts both, two paces would each have to find it, with more refusals than a site with fail2ban allows.
 //
-// Assets join for good when a limit is confirmed for them on the host of the pages. While the pages have no pace, a single refusal lets them join
-// on trial, which slows nothing. The refusals of both then count together. The crawl TestUsualSites/fail2ban-images fails without the trial.
+// Assets join when a limit is confirmed for them, and the pages of their host are refused too. While the pages have no pace, a single refusal lets
+// them join on trial, which slows nothing. The refusals of both then count together. The crawl TestUsualSites/fail2ban-images fails without the
+// trial.
 type joinedAssets struct {
 	hosts []digest
+	apart bool // assets have turned out to have a limit of their own, so none join again
 
-	trial           digest // the host, or 0
-	missing, served int    // the refusals that the trial still needs, and the assets that were served in a row
-	patience        int    // the assets in a row that end the trial
-	paced           bool   // the last answer has come at a pace
+	trial  digest // the host, or 0
+	served int    // the assets on trial that were served in a row
+	paced  bool   // the last answer has come at a pace
 }
 
 // has reports whether the assets of a host belong to the pages.
@@ -43,16 +43,14 @@ func (j *joinedAssets) review(a Answer, onTrial, limited bool) (passed digest) {
 	j.paced = a.Pacing.Interval > 0
 	switch {
 	case onTrial && a.Throttled():
-		j.missing--
 		j.served = 0
 	case onTrial && a.Kind.Succeeded():
 		j.served++
 	}
-	limited = limited || j.paced // a hold may have confirmed it
-	if limited && j.missing <= 0 {
+	if limited || j.paced { // a hold may have confirmed it
 		passed = j.trial
 	}
-	if limited || j.served >= j.patience {
+	if passed != 0 || j.served >= trialServed {
 		j.trial = 0
 	}
 	return passed
@@ -62,6 +60,8 @@ func (j *joinedAssets) review(a Answer, onTrial, limited bool) (passed digest) {
 func (v *Visit) placeAssets(a Answer, confirmed []Refusal, now time.Time) {
 	limited := slices.ContainsFunc(confirmed, func(r Refusal) bool { return r.isThrottled() && !r.NeverServed })
 	switch s := v.site; {
+	case v.isSingledOutAsset(a):
+		s.assets = joinedAssets{apart: true}
 	case !strings.HasPrefix(s.part, limit.AssetPart):
 		if passed := s.assets.review(a, v.asset && v.host == s.assets.trial, limited); passed != 0 {
 			s.admitAssets(passed)
@@ -73,9 +73,15 @@ func (v *Visit) placeAssets(a Answer, confirmed []Refusal, now time.Time) {
 	}
 }
 
+// isSingledOutAsset reports whether an answer refuses an asset that has joined the pages, and those are refused far less. Their refusals were then
+// chance, and their successes would keep the limit from being confirmed. The crawl TestLookAlikes/images-only-noise fails without it.
+func (v *Visit) isSingledOutAsset(a Answer) bool {
+	return v.asset && a.Throttled() && v.site.assets.has(v.host) && v.site.proves(reach{host: v.host, path: v.path})
+}
+
 // joinPages moves the assets of the visit's host to its pages, together with their confirmed refusals.
 func (v *Visit) joinPages(confirmed []Refusal, now time.Time) {
-	pages := v.pagesOfHost(now)
+	pages := v.pagesToJoin(now)
 	if pages == nil {
 		return
 	}
@@ -87,23 +93,23 @@ func (v *Visit) joinPages(confirmed []Refusal, now time.Time) {
 
 // beginTrial takes the refusal of an asset.
 func (v *Visit) beginTrial(now time.Time) {
-	pages := v.pagesOfHost(now)
-	if pages == nil || pages.confirmed > 0 || pages.assets.paced {
-		return
-	}
-	pages.assets = joinedAssets{hosts: pages.assets.hosts, trial: v.host, patience: patientTrial}
-	if v.site.attempts > fewAssets*pages.attempts {
-		pages.assets.missing, pages.assets.patience = trialRefused-1, trialServed
+	if pages := v.pagesToJoin(now); pages != nil && pages.confirmed == 0 && !pages.assets.paced {
+		pages.assets = joinedAssets{hosts: pages.assets.hosts, trial: v.host}
 	}
 }
 
-// pagesOfHost returns the site that has the pages of an asset's host, or nil.
-func (v *Visit) pagesOfHost(now time.Time) *site {
+// pagesToJoin returns the site that has the pages of an asset's host, if one limit may count both. Otherwise it returns nil. The crawls
+// TestLookAlikes/images-only-1 and images-noise fail without its conditions.
+func (v *Visit) pagesToJoin(now time.Time) *site {
 	name, _ := v.h.quotas.part(v.quotaPlace(), now)
-	if pages := v.target.site(name, now); pages != nil && pages.isCrawling(v.host) {
-		return pages
+	pages := v.target.site(name, now)
+	if pages == nil || pages.assets.apart || v.site.attempts > fewAssets*pages.attempts || !pages.isCrawling(v.host) {
+		return nil
 	}
-	return nil
+	if !slices.ContainsFunc(pages.refusals, func(r *refusal) bool { return r.isThrottled() && now.Sub(r.at) < checkTime }) {
+		return nil
+	}
+	return pages
 }
 
 // isCrawling reports whether a host has a third of the latest pages. A CDN has only a few assets whose type was unknown, and its limit is its
@@ -118,7 +124,7 @@ func (s *site) isCrawling(host digest) bool {
 	return own > 0 && maxAssetHosts*own >= len(s.pages)
 }
 
-// admitAssets makes the assets of a host part of the site for good. Its limit is then not that of one section.
+// admitAssets makes the assets of a host part of the site. Its limit is then not that of one section.
 func (s *site) admitAssets(host digest) {
 	s.assets.hosts = withLast(s.assets.hosts, host, maxAssetHosts)
 	if s.reach.host != 0 {
