@@ -21,26 +21,39 @@ type Drops struct {
 // Flaky reports whether the drops do not follow the load.
 func (d *Drops) Flaky() bool { return d.flaky }
 
+// Load is the speed at which an attempt was sent.
+type Load int
+
+// These are the values of [Load].
+const (
+	FullSpeed Load = iota
+	Slowing        // at a pace that may still be too quick for a limit
+	Slowed
+)
+
 // Note takes an attempt, and reports whether it has shown the proxies to be flaky. afterDrop reports whether the previous attempt of its address
-// was dropped. It is then left out of the samples, so that a block counts once.
-func (d *Drops) Note(dropped, afterDrop, paced bool) (shown bool) {
+// was dropped. It is then no evidence for flaky proxies, so that a block counts once.
+func (d *Drops) Note(dropped, afterDrop bool, load Load) (shown bool) {
 	switch {
-	case afterDrop:
-	case d.flaky:
+	case d.flaky, load == FullSpeed:
 		d.unpaced = d.unpaced.with(dropped)
-	case paced:
+	case load == Slowed && !afterDrop:
 		d.paced = d.paced.with(dropped)
 	}
 	d.series++
 	if !dropped {
 		d.series = 0
 	}
-	switch odds, tested := d.paced.odds(), d.unpaced.Attempts >= flakyTest; {
+	odds, tested := d.paced.odds(), d.unpaced.Attempts >= flakyTest
+	rarer := d.unpaced.Attempts >= flakyTest/2 && d.unpaced.odds() > loadFactor*odds
+	switch {
+	case !d.flaky && !rarer && d.paced.Refusals >= flakyAfter<<d.refuted && odds >= minFlakyOdds && odds <= maxFlakyOdds:
+		d.flaky = true
+		d.unpaced = Sample{}
+		return true
 	case !d.flaky:
-		d.flaky = d.paced.Refusals >= flakyAfter<<d.refuted && odds >= minFlakyOdds && odds <= maxFlakyOdds
-		return d.flaky
-	case tested && d.unpaced.odds() > loadFactor*odds:
-		*d = Drops{refuted: d.refuted + 1}
+	case tested && rarer:
+		*d = Drops{unpaced: d.unpaced, refuted: d.refuted + 1}
 	case tested && d.unpaced.odds() < minFlakyOdds/loadFactor, d.series > outageSeries:
 		*d = Drops{refuted: d.refuted}
 	}

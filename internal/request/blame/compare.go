@@ -1,7 +1,6 @@
 package blame
 
 import (
-	"math"
 	"slices"
 
 	"github.com/proxyfleet/fleet/internal/limit"
@@ -33,7 +32,7 @@ func (s *site) compare(r *refusal, c *caller) []Refusal {
 	if cluster := s.cluster(s.isCleared); len(cluster) > 0 && !s.isOfPart(cluster) {
 		return s.confirmAll(cluster)
 	}
-	if (s.isOverrun() || s.hasDoubled()) && !s.isOfPart(s.refusals) {
+	if (s.isOverrun(r.Kind) || s.hasDoubled()) && !s.isOfPart(s.refusals) {
 		return s.confirmAll(s.refusals)
 	}
 	own := s.ownCluster(r.address, c)
@@ -80,13 +79,10 @@ func (s *site) servesMostSince(first *refusal) bool {
 	return pages > max(maxPages/4, 2*len(refused))
 }
 
-// isOverrun reports whether the site has long refused more attempts than chance explains, and no pace was tried yet. The refusals of a limit on
-// concurrent requests are too even to form a cluster. An overload loses most URLs before they are cleared, so the share of all refusals counts
-// twice in a geometric mean. TestSteadyRefusalsGetOneSlowdown and the crawl TestStalls/overrun-1x4 fail without it.
-func (s *site) isOverrun() bool {
-	share := func(n int) float64 { return float64(n) / float64(n+s.pageCount) }
-	cleared, all := share(s.cleared), share(max(s.refused, s.cleared))
-	return s.confirmed == 0 && s.forgotten > 0 && math.Cbrt(cleared*all*all) > overrunShare
+// isOverrun reports whether the site has long given an answer to more attempts than chance explains, and no pace was tried yet. The refusals of a
+// limit on concurrent requests are too even to form a cluster. TestSteadyRefusalsGetOneSlowdown fails without it.
+func (s *site) isOverrun(answer classify.Kind) bool {
+	return s.confirmed == 0 && s.forgotten > 0 && s.totals.share(answer) > overrunShare
 }
 
 // hasDoubled reports whether the share of refusals at a pace is twice the lowest since the last confirmation. A pace that shortens may raise it

@@ -20,13 +20,12 @@ type site struct {
 	id   digest
 	used time.Time
 
-	pages              []page        // the latest
-	reopened           int           // the value of attempts when a page has last ended its hold
-	asked              time.Duration // the longest Retry-After of late that was not that of a URL
-	cleared            int           // the refusals whose URL it has served later
-	pageCount, refused int           // all its pages, and the refusals of URLs that no other address was refused
-	waitHelped         bool          // it has served a URL long after refusing it
-	badURLs            bool          // a refusal is blamed on its URL, and no page has shown that to be wrong
+	pages      []page        // the latest
+	reopened   int           // the value of attempts when a page has last ended its hold
+	asked      time.Duration // the longest Retry-After of late that was not that of a URL
+	totals     totals
+	waitHelped bool // it has served a URL long after refusing it
+	badURLs    bool // a refusal is blamed on its URL, and no page has shown that to be wrong
 
 	// The last cluster of the whole site that was confirmed.
 	confirmedAt    time.Time
@@ -55,6 +54,18 @@ type address struct {
 	dropped    bool          // its latest attempt has ended without an answer
 	usual      time.Duration // 0 while unknown
 	blockPages int           // suspected ones in a row
+}
+
+// load returns the speed of an attempt of the address at some interval.
+func (a *address) load(interval time.Duration) limit.Load {
+	const slowedAfter = 3 // refusals, by when a limit on each address has slowed it enough
+	switch {
+	case interval == 0:
+		return limit.FullSpeed
+	case len(a.refusals) < slowedAfter || a.settled == 0:
+		return limit.Slowing
+	}
+	return limit.Slowed
 }
 
 // hasLimit reports whether the site is asked at a pace that has lowered its refusals, or that an outage has slowed. A site with a known limit is
@@ -111,7 +122,6 @@ func (s *site) clear(url digest) (cleared []*refusal) {
 			cleared = append(cleared, r)
 		}
 	}
-	s.cleared += sampleOf(cleared, ofSite, func(r *refusal) bool { return !r.deniesNewAddress() }).Refusals
 	if len(cleared) > 0 && s.badURLs {
 		s.badURLs = slices.ContainsFunc(s.refusals, func(r *refusal) bool { return r.ofURL && !r.cleared && !r.reported })
 	}

@@ -95,9 +95,8 @@ func (v *Visit) Weigh(a Answer) Verdict {
 
 // followsLoad reports whether a failure may be the site's way to shed load. If the proxies turn out to be the cause, it has the pace undone.
 func (v *Visit) followsLoad(a Answer, now time.Time) bool {
-	const slowedAfter = 3 // refusals of an address, by when a real limit has slowed it enough
 	s, at, dropped := v.site, v.address(a.Proxy, now), a.Shed && a.Kind == classify.Unanswered
-	shown := s.drops.Note(dropped, at.dropped, len(at.refusals) >= slowedAfter && at.settled > 0 && a.Pacing.Interval > 0)
+	shown := s.drops.Note(dropped, at.dropped, at.load(a.Pacing.Interval))
 	at.dropped = dropped
 	if shown { // a later limit must not pass for the same chance
 		s.refusals = slices.DeleteFunc(s.refusals, func(r *refusal) bool { return r.Kind == classify.Unanswered })
@@ -145,6 +144,7 @@ func (v *Visit) notePage(a Answer, now time.Time) []Refusal {
 	confirmed := v.addRetryAfter(cleared, now)
 	confirmed = append(confirmed, v.endHoldAfterPage(a, len(cleared) > 0)...)
 	v.countPage(at, a.Number)
+	s.totals.addPage(cleared)
 	s.reviewSlowdown()
 	needless := s.caution.notePage(at, now)
 	if needless && v.h.config.EndCaution != nil {
@@ -178,7 +178,6 @@ func (v *Visit) countPage(at *address, n Number) {
 	if n[ofAddress] > at.settled { // the address is served again after its backoff
 		at.reported = false
 	}
-	s.pageCount++
 	s.served = max(s.served, n[ofSite])
 	at.served = max(at.served, n[ofAddress])
 	c.served, c.servedBy = max(c.served, n[ofCaller]), at
@@ -208,9 +207,7 @@ func (v *Visit) addRefusal(a Answer, now time.Time) *refusal {
 	if s.confirmed == 0 && !s.hadOutage {
 		s.initialInterval = s.interval
 	}
-	if !r.shared {
-		s.refused++
-	}
+	s.totals.addRefusal(r)
 	s.add(r, ofSite, maxRefusals)
 	s.noteSpread()
 	at.add(r, ofAddress, fewRefusals)
