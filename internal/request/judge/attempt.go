@@ -36,6 +36,15 @@ type Attempt struct {
 	verdict Verdict
 	past    blame.Past
 	weighed classify.Kind // the last kind that the history has seen
+	ofSite  bool          // its body has broken off, as those of other proxies do
+}
+
+// kindOf returns the kind by which a result of the attempt is compared with others.
+func (a *Attempt) kindOf(r classify.Result) classify.Kind {
+	if a.ofSite {
+		return r.Kind
+	}
+	return r.ForProxy()
 }
 
 // Verdict is what comparisons with other attempts have shown about an attempt.
@@ -73,7 +82,7 @@ func (a *Attempt) Revised(r classify.Result) *Attempt {
 func ForBlame(attempts []*Attempt) []blame.Attempt {
 	all := make([]blame.Attempt, len(attempts))
 	for i, a := range attempts {
-		all[i] = blame.Attempt{Proxy: a.Proxy, Rotating: a.Rotating, Kind: a.Result.ForProxy(), Compared: a.verdict.Compared, Past: a.past}
+		all[i] = blame.Attempt{Proxy: a.Proxy, Rotating: a.Rotating, Kind: a.kindOf(a.Result), Compared: a.verdict.Compared, Past: a.past}
 	}
 	return all
 }

@@ -26,6 +26,7 @@ const briefCall = time.Second / 4
 type Judge struct {
 	Visit history.Visit
 	Links *Links
+	Cuts  *Cuts
 	Meter *meter.Meter
 
 	Target string
@@ -91,6 +92,7 @@ func (h *hearing) weigh(ctx context.Context, a *Attempt) {
 		a.verdict.Compared = true // so that nothing is reported
 		return
 	}
+	a.ofSite = a.Result.BrokeOff && !h.Cuts.noteCut(h.Target, a.Proxy)
 	if last := h.attempts[len(h.attempts)-1]; a != last && last.Result.Kind.Succeeded() {
 		brief, cancel := context.WithTimeout(ctx, briefCall)
 		defer cancel()
@@ -154,7 +156,7 @@ func (h *hearing) noteReported(r history.Reported) {
 }
 
 func (j *Judge) answer(a *Attempt, result classify.Result) history.Answer {
-	result.Kind = result.ForProxy()
+	result.Kind = a.kindOf(result)
 	return history.Answer{Answer: blame.Answer{
 		Result: result, Proxy: a.Proxy, Rotating: a.Rotating, Lease: a.Lease.ID, Pacing: a.Lease.Pacing,
 		Body: j.HasBody, Final: j.Retries == 0 || !a.MayResend, NoCanary: a.Repeat == lease.RepeatNone,

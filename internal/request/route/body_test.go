@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -117,5 +118,39 @@ func TestPassingFaultOfOneProxyProtectsNoOther(t *testing.T) {
 		f.fetchAll(30)
 		breaks["a"] = 100
 		f.equal("attempts of the broken proxy", f.fetchAll(100)["a"], 5)
+	})
+}
+
+func TestSiteThatCutsRunsOfFilesCostsNoProxyItsPlace(t *testing.T) {
+	for _, run := range []int{7, 20, 45} {
+		eachBuffer(t, func(f *rig) {
+			site := halfThen(func(w http.ResponseWriter, r *http.Request) {
+				if n, _ := strconv.Atoi(r.URL.Path[1:]); n%(run+1) > 0 {
+					breakOff(w, r)
+				}
+				otherHalf(w, r)
+			})
+			for _, name := range []string{"a", "b", "c", "d"} {
+				f.site(name, site)
+			}
+			f.fetchAll(150)
+			f.equal(fmt.Sprint("faults with runs of ", run), &f.store.Faults, "")
+		})
+	}
+}
+
+func TestProxyThatCutsMoreThanTheSiteLeaves(t *testing.T) {
+	eachBuffer(t, func(f *rig) {
+		f.site("a", halfThen(breakOff))
+		for _, name := range []string{"b", "c", "d"} {
+			f.site(name, halfThen(func(w http.ResponseWriter, r *http.Request) {
+				if strings.HasSuffix(r.URL.Path, "7") {
+					breakOff(w, r)
+				}
+				otherHalf(w, r)
+			}))
+		}
+		f.fetchAll(200)
+		f.equal("faults", &f.store.Faults, "a unreachable shop.test")
 	})
 }

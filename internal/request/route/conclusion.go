@@ -88,6 +88,9 @@ func (c *conclusion) end(how ending) {
 	}
 	c.record.count(c.reply.resultAfter(how, c.gateway))
 	c.ended = time.Now()
+	if j := &c.verdicts.judge; c.defers && !how.isBroken() {
+		j.Cuts.NoteWhole(j.Target, a.Proxy)
+	}
 	switch {
 	case c.defers && how == cutOff:
 		c.endCutOff()
