@@ -25,9 +25,11 @@ type twoLevels struct {
 	rt      http.RoundTripper
 	workers int
 	header  http.Header // of each answer
-	status  atomic.Pointer[func(proxy, path string) int]
-	urls    atomic.Int64
-	asked   atomic.Int64 // requests through the fallback proxy
+	// newHosts puts every tenth page on a new subdomain.
+	newHosts bool
+	status   atomic.Pointer[func(proxy, path string) int]
+	urls     atomic.Int64
+	asked    atomic.Int64 // requests through the fallback proxy
 }
 
 // eachCrawl runs a test with a static and a rotating fallback proxy, with one worker, eight workers and a session.
@@ -62,6 +64,14 @@ func (c *twoLevels) serve(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader((*c.status.Load())(proxy, r.URL.Path))
 }
 
+func (c *twoLevels) nextURL() string {
+	n := c.urls.Add(1)
+	if c.newHosts {
+		return fmt.Sprintf("http://s%d.shop.test/%d", n/10, n)
+	}
+	return fmt.Sprint("http://shop.test/", n)
+}
+
 // crawl returns the pages, the failures, and the requests through the fallback proxy.
 func (c *twoLevels) crawl(d time.Duration, status func(proxy, path string) int) (pages, lost, asked int64) {
 	c.status.Store(&status)
@@ -71,7 +81,7 @@ func (c *twoLevels) crawl(d time.Duration, status func(proxy, path string) int) 
 	for range c.workers {
 		workers.Go(func() {
 			for time.Now().Before(end) {
-				if resp, _, err := get(c.t, c.rt, fmt.Sprint("http://shop.test/", c.urls.Add(1))); err == nil && resp.StatusCode == http.StatusOK {
+				if resp, _, err := get(c.t, c.rt, c.nextURL()); err == nil && resp.StatusCode == http.StatusOK {
 					served.Add(1)
 				} else {
 					failed.Add(1)
@@ -183,18 +193,25 @@ func TestFallbackIsSpared(t *testing.T) {
 	testenv.LongSimulation(t)
 	everyAddress := func(string, string) bool { return true }
 	for name, site := range map[string]struct {
-		status func(proxy, path string) int
-		most   int64
+		status   func(proxy, path string) int
+		most     int64
+		newHosts bool
 	}{
-		"private pages":             {refusing(http.StatusForbidden, func(_, path string) bool { return strings.HasSuffix(path, "7") }), 3},
-		"client refused everywhere": {refusing(http.StatusForbidden, everyAddress), 3},
-		"429 for every address":     {refusing(http.StatusTooManyRequests, everyAddress), 3},
-		"failing site":              {refusing(http.StatusInternalServerError, everyAddress), 0},
-		"three addresses banned":    {refusing(http.StatusForbidden, func(proxy, _ string) bool { return proxy <= "c" }), 0},
+		"private pages":             {status: refusing(http.StatusForbidden, func(_, path string) bool { return strings.HasSuffix(path, "7") }), most: 3},
+		"client refused everywhere": {status: refusing(http.StatusForbidden, everyAddress), most: 3},
+		"429 for every address":     {status: refusing(http.StatusTooManyRequests, everyAddress), most: 3},
+		"failing site":              {status: refusing(http.StatusInternalServerError, everyAddress)},
+		"three addresses banned":    {status: refusing(http.StatusForbidden, func(proxy, _ string) bool { return proxy <= "c" })},
+		"subdomains at a limit":     {newHosts: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			eachCrawl(t, func(t *testing.T, c *twoLevels) {
-				if _, _, asked := c.crawl(150*time.Second, site.status); asked > site.most {
+				status := site.status
+				if site.newHosts { // each crawl needs a limit of its own
+					c.newHosts = true
+					status = limiting(http.StatusTooManyRequests)
+				}
+				if _, _, asked := c.crawl(150*time.Second, status); asked > site.most {
 					t.Errorf("%d requests through the fallback proxy, want at most %d", asked, site.most)
 				}
 			})
