@@ -123,6 +123,10 @@ include hack/slow.mk
 test-slow: ## Run the tests with full counts, for many hours. internal/tests/README.md lists its parts, the targets slow-*.
 	$(MAKE) -j1 --keep-going $(SLOW)
 
+.PHONY: compare-release
+compare-release: ## Fail if simulated crawls are clearly worse with NEW (the working tree) than with OLD (the last release); 15 minutes.
+	go run ./hack/comparerelease $(addprefix -old=,$(OLD)) $(addprefix -new=,$(NEW)) $(FLAGS)
+
 .PHONY: fuzz
 fuzz: ## Run each fuzz target for FUZZTIME (1m).
 	FUZZTIME=$(FUZZTIME) hack/fuzz.sh

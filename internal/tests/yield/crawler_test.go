@@ -94,6 +94,7 @@ type getter func(ctx context.Context, host, path string, header http.Header) (re
 // result is what a run has got.
 type result struct {
 	pages, lost, refusals, bans int
+	paid                        int // bytes through fallback proxies
 	took                        time.Duration
 	stall                       time.Duration // the longest time without a page
 }
@@ -119,6 +120,7 @@ func runCrawler(ctx context.Context, s *site, w way, run, length int, progress f
 	ctx, stop := context.WithTimeout(ctx, seconds(length))
 	defer stop()
 	s.takeCounts()
+	s.takePaid()
 	c := &crawler{site: s, way: w, run: run, start: time.Now(), stop: stop, wanted: s.wanted(run), lastPage: time.Now()}
 	if progress != nil {
 		go c.watch(ctx, progress)
@@ -136,6 +138,7 @@ func runCrawler(ctx context.Context, s *site, w way, run, length int, progress f
 	}
 	c.result.stall = max(c.result.stall, c.start.Add(c.result.took).Sub(c.lastPage))
 	c.result.refusals, c.result.bans = s.takeCounts()
+	c.result.paid = s.takePaid()
 	return c.result
 }
 
@@ -158,6 +161,13 @@ func (s *site) takeCounts() (refusals, bans int) {
 	defer s.mu.Unlock()
 	refusals, bans, s.refusals, s.bans = s.refusals, s.bans, 0, 0
 	return refusals, bans
+}
+
+func (s *site) takePaid() (bytes int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	bytes, s.paid = s.paid, 0
+	return bytes
 }
 
 // watch calls a function with the pages of each ten seconds.

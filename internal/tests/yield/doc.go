@@ -5,7 +5,7 @@
 //	go test -v ./internal/tests/yield -run 'Messy/^limit$' -seeds 1 -trace    # requests, reports and paces
 //	go test -v ./internal/tests/yield -run Drawn -sites 200 -first 1000
 //	go test -v ./internal/tests/yield -run Fair -sites 200 -first 1000       # the same sites, by the time for one list of pages
-//	hack/compare-yield.sh main . Limiters                                     # the crawls that a change has changed
+//	make compare-release                                                      # fails on a crawl that is worse than with the last release
 //
 // "make test-race" runs TestSample, and "make test-backends" the others.
 //

@@ -25,7 +25,7 @@ func TestDrawn(t *testing.T) {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {
 			d := draw(seed)
 			name := fmt.Sprint("site-", seed)
-			both := compare(t, name, d.crawl)
+			both := compare(t, d.crawl)
 			all.add(d, both)
 			fmt.Fprintln(t.Output(), onlyFloor().describe(name, both)+" |"+d.about)
 		})

@@ -26,7 +26,7 @@ func TestFair(t *testing.T) {
 				return
 			}
 			list := d.asList()
-			plain := compare(t, fmt.Sprint("list-", seed), list)
+			plain := compare(t, list)
 			polite := comparison{ours: plain.ours, job: true}
 			synctest.Test(t, func(t *testing.T) { polite.theirs = withDomainBackoff(t, newSite(list.withDefaults(), nil)) })
 			roundRobin = append(roundRobin, plain)

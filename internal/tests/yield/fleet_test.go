@@ -43,7 +43,7 @@ func newFleet(ctx context.Context, t *testing.T, s *site, log lease.Log) *fleet 
 	testenv.Check(t, err)
 	for i, x := range s.exits {
 		e := lease.Endpoint{Name: fmt.Sprint("p", i), Scheme: "socks5", Host: fmt.Sprintf("198.18.%d.%d", x.network, i+1), Port: firstPort + i}
-		store.Set(lease.Candidate{Key: e.Name, Endpoint: e, MaxLeases: listformat.DefaultMaxLeases, Healthy: true})
+		store.Set(lease.Candidate{Key: e.Name, Endpoint: e, MaxLeases: listformat.DefaultMaxLeases, Healthy: true, Fallback: x.paid})
 	}
 	audit := newAudit(t, s, store)
 	skewed := skewedStore{store, audit}

@@ -15,24 +15,32 @@ import (
 func TestLimitedSiteLosesNoPage(t *testing.T) {
 	testenv.Simulation(t)
 	economize(t)
+	runNamed(t, strictLimits())
+}
+
+func strictLimits() []named {
 	bucket := limit{kind: mocknet.Bucket, n: 4, period: seconds(20)}
 	window := perWindow(10, 60).with(func(l *limit) { l.refusal = refuse(503) })
 	at := func(l limit, url func(int) (string, string)) crawl {
 		return crawl{answers: firstOf(images, l.behaviour()), url: url, workers: 12, timeout: 120, length: 120}
 	}
-	runNamed(t, []named{
+	return []named{
 		{"folders", atLeast(floor), at(bucket, inFolders(shopPage, 12))},
 		{"folders-gateway", atLeast(floor), at(bucket, inFolders(shopPage, 12)).with(func(c *crawl) { c.gateway = true })},
 		// Round-robin gets more images, because it gives pages up.
 		{"folders-cdn", atLeast(0.5), at(bucket, withImages(inFolders(shopPage, 12), 0.5, "cdn.test"))},
 		{"window-cdn", atLeast(0.5), at(window, withImages(shopPage, 0.5, "cdn.test"))},
-	})
+	}
 }
 
 // Clients such as curl -Z and aiohttp send dozens of requests at a time, and retry nothing. All buckets are then empty before there is a pace.
 func TestBurstAtLimitLosesNoPage(t *testing.T) {
 	testenv.Simulation(t)
 	economize(t)
+	runNamed(t, bursts())
+}
+
+func bursts() (all []named) {
 	near := slices.Repeat([]exit{{trip: 20 * time.Millisecond}}, 12)
 	burst := func(l limit, status, workers int) crawl {
 		l.refusal = refuse(status).after(time.Millisecond)
@@ -42,13 +50,12 @@ func TestBurstAtLimitLosesNoPage(t *testing.T) {
 		}
 	}
 	strict, mild := limit{kind: mocknet.Bucket, n: 4, period: seconds(20)}, limit{kind: mocknet.Bucket, n: 6, period: seconds(6)}
-	var all []named
 	for _, workers := range []int{1, 8, 50, 100} {
 		for name, c := range map[string]crawl{"429": burst(strict, 429, workers), "503": burst(strict, 503, workers), "mild": burst(mild, 503, workers)} {
 			all = append(all, named{fmt.Sprintf("burst-%s-w%d", name, workers), goal{percent: 98, allowed: c.job, mayLose: true}, c})
 		}
 	}
-	runNamed(t, all)
+	return all
 }
 
 // The timing of a burst decides what the fleet sees first, so each of these crawls has another. With a slow site, all refusals come before

@@ -17,6 +17,10 @@ func gaps() map[string]func(*goal) {
 		"halved": func(g *goal) { g.ratio = 0.87 },
 		// 0.60; 0.77. Some runs stay too slow after errors that come on top of the limit.
 		"long-shop": func(g *goal) { g.ratio = 0.55 },
+		// 0.40. The random 429s and those of bad URLs together pass for an overload.
+		"overrun-429both": func(g *goal) { g.ratio = 0.35 },
+		// 0.66. With one proxy, no retry shows that the URLs are the cause.
+		"overrun-429urls-1": func(g *goal) { g.ratio = 0.6 },
 		// 0.49. The rate limit is taken for one on concurrent requests.
 		"overtaken-pages": func(g *goal) { g.ratio = 0.45 },
 		// 0.78; 0.81. The pace does not see the requests for private URLs.

@@ -20,12 +20,18 @@ import (
 func TestThroughGateway(t *testing.T) {
 	testenv.LongSimulation(t)
 	economize(t)
-	for _, name := range []string{"limit", "geo403"} {
-		n := crawlNamed(t, name)
-		n.name += "-gateway"
-		n.crawl.gateway = true
-		t.Run(n.name, n.run)
+	runNamed(t, gatewayCrawls())
+}
+
+func gatewayCrawls() (all []named) {
+	for _, n := range messyCrawls() {
+		if n.name == "limit" || n.name == "geo403" {
+			n.name += "-gateway"
+			n.crawl.gateway = true
+			all = append(all, n)
+		}
 	}
+	return all
 }
 
 func withGateway(t *testing.T, s *site) result {

@@ -20,6 +20,7 @@ type goal struct {
 	refusals         int     // at most; 0 is any number
 	noBan            bool    // in any run
 	bans             int     // that a known gap allows despite noBan
+	unpaid           bool    // no request goes through a fallback proxy
 	stall            int     // the most seconds without a page; 0 is any time
 	seeds            int     // at least, for a crawl whose runs differ so much that the median of a few is chance
 }
@@ -47,6 +48,7 @@ func (g goal) faults(c comparison) (all []string) {
 	check(g.polite && c.ours.refusals > polite, "over %d refusals", polite)
 	check(g.refusals > 0 && c.ours.refusals > g.refusals, "over %d refusals", g.refusals)
 	check(g.stall > 0 && c.ours.stall > seconds(g.stall), "%.0f s without a page", c.ours.stall.Seconds())
+	check(g.unpaid && c.ours.paid > 0, "%d bytes paid", c.ours.paid)
 	check(g.noBan && c.ours.bans > g.bans, "banned")
 	return all
 }
@@ -105,8 +107,8 @@ func (n named) run(t *testing.T) {
 	var runs []comparison
 	for i := range required.seedCount() {
 		n.crawl.seed = *seed + i
-		runs = append(runs, compare(t, n.name, n.crawl))
-		if *record == "" && !*goals && required.isSettled(runs) {
+		runs = append(runs, compare(t, n.crawl))
+		if !*goals && required.isSettled(runs) {
 			break
 		}
 	}

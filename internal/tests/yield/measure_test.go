@@ -6,7 +6,6 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"os"
 	"runtime"
 	"runtime/debug"
 	"slices"
@@ -14,16 +13,14 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 )
 
 var (
-	seed   = flag.Int("seed", 1, "the first seed of each named crawl")
-	seeds  = flag.Int("seeds", 5, "the number of seeds of each named crawl")
-	record = flag.String("record", "", "a file to which the figures of each run are appended")
-	goals  = flag.Bool("goals", false, "fails on each crawl that misses its goal, also on the known gaps")
-	trace  = flag.Bool("trace", false, "logs the fleet's requests, reports and paces")
+	seed  = flag.Int("seed", 1, "the first seed of each named crawl")
+	seeds = flag.Int("seeds", 5, "the number of seeds of each named crawl")
+	goals = flag.Bool("goals", false, "fails on each crawl that misses its goal, also on the known gaps")
+	trace = flag.Bool("trace", false, "logs the fleet's requests, reports and paces")
 )
 
 // economize begins a test. Heaps are small, so rarer collections save time. So does a single thread, because in virtual time
@@ -36,27 +33,29 @@ func economize(t *testing.T) {
 	})
 }
 
+// traceOf returns the writer for -trace, or nil.
+func traceOf(t *testing.T) io.Writer {
+	if *trace {
+		return t.Output()
+	}
+	return nil
+}
+
 // comparison has the results of both modes.
 type comparison struct {
 	ours, theirs result
 	job          bool
 }
 
-func compare(t *testing.T, name string, described crawl) comparison {
+func compare(t *testing.T, described crawl) comparison {
 	c := described.withDefaults()
-	var out io.Writer
-	if *trace {
-		out = t.Output()
-	}
+	out := traceOf(t)
 	both := comparison{job: c.job > 0 || c.list > 0}
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(seconds(c.seed)) // the fleet seeds its random numbers from the clock
 		both.ours = withFleet(t, newSite(c, out))
 	})
 	synctest.Test(t, func(t *testing.T) { both.theirs = withRoundRobin(t, newSite(c, nil)) })
-	if *record != "" {
-		both.appendTo(t, *record, name)
-	}
 	return both
 }
 
@@ -147,16 +146,8 @@ func medianResult(all []result) result {
 		lost:     median(all, func(r result) int { return r.lost }),
 		refusals: median(all, func(r result) int { return r.refusals }),
 		bans:     median(all, func(r result) int { return r.bans }),
+		paid:     median(all, func(r result) int { return r.paid }),
 		took:     median(all, func(r result) time.Duration { return r.took }),
 		stall:    median(all, func(r result) time.Duration { return r.stall }),
 	}
-}
-
-// appendTo adds a line to a file for hack/compare-yield.sh.
-func (c comparison) appendTo(t *testing.T, path, name string) {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
-	testenv.Check(t, err)
-	defer f.Close()
-	_, err = fmt.Fprintf(f, "%s %.4f %d %d %d\n", name, c.ratio(), c.ours.lost, c.ours.refusals, c.ours.bans)
-	testenv.Check(t, err)
 }

@@ -2,7 +2,6 @@ package yield
 
 import (
 	"fmt"
-	"slices"
 	"testing"
 	"testing/synctest"
 
@@ -42,13 +41,4 @@ func requestsOf(t *testing.T, seed int) (requests []string) {
 	c.answers = firstOf(note, c.answers)
 	synctest.Test(t, func(t *testing.T) { withFleet(t, newSite(c, nil)) })
 	return requests
-}
-
-func crawlNamed(t *testing.T, name string) named {
-	all := slices.Concat(messyCrawls(), fail2banFleets(), limiters(), recoveries(), stalls())
-	i := slices.IndexFunc(all, func(n named) bool { return n.name == name })
-	if i < 0 {
-		t.Fatalf("no crawl has the name %s", name)
-	}
-	return all[i]
 }

@@ -74,6 +74,7 @@ type exit struct {
 	hangs   float64       // share of requests that get no answer
 	breaks  float64       // share of bodies that break off
 	silent  bool
+	paid    bool          // it is a fallback proxy
 	staleAt time.Duration // the connections that are open then fall silent, as when a VPN reconnects; 0 is never
 	away    span          // it reaches no site, as a modem that reconnects
 }
@@ -85,6 +86,7 @@ type answer struct {
 	think  time.Duration
 	text   string // in place of the page
 	size   int    // of a page; defaults to pageSize
+	cut    bool   // its body breaks off
 }
 
 type fields map[string]string
@@ -167,6 +169,7 @@ type site struct {
 	state          map[any]any
 	firewall       map[int]firewallRule // by exit
 	refusals, bans int
+	paid           int                        // bytes of the answers through fallback proxies
 	served         map[string][]time.Duration // when, by host
 	posted         map[string]int             // by postHeader
 }
@@ -288,7 +291,7 @@ func (s *site) get(ctx context.Context, from int, opened time.Duration, host, pa
 		s.logf("p%d %s%s hangs", from, host, path)
 		return reply{}, cmp.Or(sleep(ctx, never), errReset)
 	}
-	got := reply{status: a.status, header: a.header, text: a.text, broken: r.luck("break") < s.exits[from].breaks}
+	got := reply{status: a.status, header: a.header, text: a.text, broken: a.cut || r.luck("break") < s.exits[from].breaks}
 	if a.text == "" {
 		got.text, got.size = pageText(path), cmp.Or(a.size, pageSize)
 	}
@@ -311,6 +314,9 @@ func (s *site) decide(r *request) *answer {
 	}
 	if a.status == http.StatusOK && !a.refusal() {
 		s.served[r.host] = append(s.served[r.host], r.at)
+	}
+	if s.exits[r.from].paid {
+		s.paid += cmp.Or(len(a.text), a.size, pageSize)
 	}
 	if id := r.header.Get(postHeader); id != "" {
 		s.posted[id]++

@@ -1,0 +1,73 @@
+package yield
+
+import (
+	"encoding/json"
+	"flag"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
+)
+
+var (
+	figures = flag.String("figures", "", `the crawl that TestFigures runs, such as "limit" or "site-7"; "names" lists the named ones`)
+	clock   = flag.Int("jitter", 0, "changes the fleet's random numbers in TestFigures, and nothing else")
+)
+
+// namedCrawls returns the crawls that have a goal, which are compared with the last release.
+func namedCrawls() []named {
+	return slices.Concat(messyCrawls(), usualSites(), fail2banFleets(), limiters(), recoveries(), stalls(), lookAlikes(), longCrawls(),
+		kindsOfCrawlers(), crowds(), strictLimits(), bursts(), restartCrawls(), gatewayCrawls())
+}
+
+func crawlNamed(t *testing.T, name string) named {
+	all := slices.DeleteFunc(namedCrawls(), func(n named) bool { return n.name != name })
+	if len(all) != 1 {
+		t.Fatalf("%d crawls have the name %s", len(all), name)
+	}
+	return all[0]
+}
+
+// TestFigures prints what the fleet gets in each run of one crawl, for hack/comparerelease.
+func TestFigures(t *testing.T) {
+	switch *figures {
+	case "":
+		t.Skip(`"make compare-release" runs it`)
+	case "names":
+		for _, n := range namedCrawls() {
+			fmt.Println("name", n.name)
+		}
+		return
+	}
+	economize(t)
+	for i := range *seeds {
+		c := crawlWithSeed(t, *figures, *seed+i).withDefaults()
+		var r result
+		passed := t.Run(strconv.Itoa(*seed+i), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				time.Sleep(seconds(c.seed + *clock)) // the fleet seeds its random numbers from the clock
+				r = withFleet(t, newSite(c, traceOf(t)))
+			})
+		})
+		line, err := json.Marshal(map[string]any{
+			"pages": r.pages, "seconds": r.took.Seconds(), "lost": r.lost, "bans": r.bans, "paid": r.paid, "failed": !passed,
+		})
+		testenv.Check(t, err)
+		fmt.Printf("run %s\n", line)
+	}
+}
+
+// crawlWithSeed returns a named or a drawn crawl. Seed 1 of a drawn site is the run of TestDrawn, and further ones have the same site with other
+// luck.
+func crawlWithSeed(t *testing.T, name string, seed int) crawl {
+	number, drawn := strings.CutPrefix(name, "site-")
+	if site, err := strconv.Atoi(number); drawn && err == nil {
+		return draw(site).with(func(c *crawl) { c.seed += 1009 * (seed - 1) })
+	}
+	return crawlNamed(t, name).crawl.with(func(c *crawl) { c.seed = seed })
+}
