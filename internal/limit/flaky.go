@@ -34,6 +34,25 @@ const (
 // Note takes an attempt, and reports whether it has shown the proxies to be flaky. afterDrop reports whether the previous attempt of its address
 // was dropped. It is then no evidence for flaky proxies, so that a block counts once.
 func (d *Drops) Note(dropped, afterDrop bool, load Load) (shown bool) {
+	d.count(dropped, afterDrop, load)
+	tested := d.unpaced.Attempts >= flakyTest
+	switch {
+	case !d.flaky && d.suggestsFlaky():
+		d.flaky = true
+		d.unpaced = Sample{}
+		return true
+	case !d.flaky && d.series > outageSeries: // an outage says nothing about full speed
+		d.unpaced = Sample{}
+	case !d.flaky:
+	case tested && d.areRarerAtPace():
+		*d = Drops{unpaced: d.unpaced, refuted: d.refuted + 1}
+	case tested && d.unpaced.odds() < minFlakyOdds/loadFactor, d.series > outageSeries:
+		*d = Drops{refuted: d.refuted}
+	}
+	return false
+}
+
+func (d *Drops) count(dropped, afterDrop bool, load Load) {
 	switch {
 	case d.flaky, load == FullSpeed:
 		d.unpaced = d.unpaced.with(dropped)
@@ -44,20 +63,20 @@ func (d *Drops) Note(dropped, afterDrop bool, load Load) (shown bool) {
 	if !dropped {
 		d.series = 0
 	}
-	odds, tested := d.paced.odds(), d.unpaced.Attempts >= flakyTest
-	rarer := d.unpaced.Attempts >= flakyTest/2 && d.unpaced.odds() > loadFactor*odds
-	switch {
-	case !d.flaky && !rarer && d.paced.Refusals >= flakyAfter<<d.refuted && odds >= minFlakyOdds && odds <= maxFlakyOdds:
-		d.flaky = true
-		d.unpaced = Sample{}
-		return true
-	case !d.flaky:
-	case tested && rarer:
-		*d = Drops{unpaced: d.unpaced, refuted: d.refuted + 1}
-	case tested && d.unpaced.odds() < minFlakyOdds/loadFactor, d.series > outageSeries:
-		*d = Drops{refuted: d.refuted}
+}
+
+// suggestsFlaky reports whether so many attempts fail at a pace that full speed is worth a test. That takes twice as many if the pace seems to
+// have helped, which a bad start of flaky proxies may explain too.
+func (d *Drops) suggestsFlaky() bool {
+	needed, odds := flakyAfter<<d.refuted, d.paced.odds()
+	if d.areRarerAtPace() {
+		needed *= 2
 	}
-	return false
+	return d.paced.Refusals >= needed && odds >= minFlakyOdds && odds <= maxFlakyOdds
+}
+
+func (d *Drops) areRarerAtPace() bool {
+	return d.unpaced.Attempts >= flakyTest/2 && d.unpaced.odds() > loadFactor*d.paced.odds()
 }
 
 // with returns the sample with a further attempt. It halves a long one, so that old attempts count less.

@@ -10,11 +10,11 @@ func noteEvery(d *Drops, attempts, dropsInTen int, load Load) (shown bool) {
 	return shown
 }
 
-func TestDropsThatGrowRarerKeepTheirPace(t *testing.T) {
+func TestDropsThatGrowRarerKeepTheirPaceLonger(t *testing.T) {
 	for atFullSpeed, flaky := range map[int]bool{4: true, 9: false} {
 		var d Drops
 		noteEvery(&d, 50, atFullSpeed, FullSpeed)
-		if got := noteEvery(&d, 100, 4, Slowed); got != flaky {
+		if got := noteEvery(&d, 30, 4, Slowed); got != flaky {
 			t.Errorf("with %d drops in ten at full speed and 4 at a pace, flaky is %v", atFullSpeed, got)
 		}
 	}
@@ -28,7 +28,7 @@ func TestFullSpeedSoonRefutesFlakyProxies(t *testing.T) {
 	for i := range 60 {
 		d.Note(i%10 > 0, i%10 != 1, FullSpeed)
 	}
-	if d.Flaky() || noteEvery(&d, 200, 4, Slowed) {
+	if d.Flaky() || noteEvery(&d, 60, 4, Slowed) {
 		t.Error("the proxies count as flaky, although nine attempts in ten fail at full speed")
 	}
 }

@@ -103,7 +103,7 @@ func (v *Visit) beginTrial(now time.Time) {
 func (v *Visit) pagesToJoin(now time.Time) *site {
 	name, _ := v.h.quotas.part(v.quotaPlace(), now)
 	pages := v.target.site(name, now)
-	if pages == nil || pages.assets.apart || v.site.attempts > fewAssets*pages.attempts || !pages.isCrawling(v.host) {
+	if pages == nil || pages.assets.apart || pages.badURLs || v.site.attempts > fewAssets*pages.attempts || !pages.isCrawling(v.host) {
 		return nil
 	}
 	if !slices.ContainsFunc(pages.refusals, func(r *refusal) bool { return r.isThrottled() && now.Sub(r.at) < checkTime }) {

@@ -10,64 +10,63 @@ import (
 const (
 	// cutMemory is for how long the bodies of a target are counted after one has broken off.
 	cutMemory = 10 * time.Minute
-	// leadWeight is the weight of the latest body in the lead of a proxy. A lead above clearLead is clear.
-	leadWeight, clearLead = 0.25, 0.2
+	// soundAfter is how many whole bodies in a row show that a proxy hardly cuts any. One that has cut none yet needs no series.
+	soundAfter = 4
 )
 
-// Cuts finds the proxies whose bodies break off clearly more often than those of the others. Some sites cut their large files at every proxy. A
-// crawl may ask for many of them in a row, so only bodies of the same time are compared. The zero value is ready, and safe for concurrent use.
+// Cuts finds the proxies whose bodies break off clearly more often than those of others. Some sites cut their large files at every proxy, so a
+// cut body counts only if another proxy has meanwhile added to a series of whole ones. The zero value is ready, and safe for concurrent use.
 type Cuts struct {
 	mu      sync.Mutex
-	targets recent.Map[string, *bodies]
-	proxies recent.Map[cutKey, cutLead]
+	targets recent.Map[string, *soundBodies]
+	proxies recent.Map[cutKey, bodySeries]
 }
 
-// bodies counts those of a target, through all proxies.
-type bodies struct{ all, cut int }
+// soundBodies counts the bodies of a target that have added to a series of soundAfter whole ones.
+type soundBodies struct{ count int }
 
 type cutKey struct {
-	target *bodies
+	target *soundBodies
 	proxy  string
 }
 
-// cutLead compares one proxy with the others.
-type cutLead struct {
-	seen bodies  // the counts after its latest body
-	lead float64 // the moving average of its share of cut bodies, less that of the others
+// bodySeries is what one proxy has brought from a target.
+type bodySeries struct {
+	whole  int // in a row
+	hasCut bool
+	seen   int // soundBodies.count after its latest body
 }
 
 // NoteWhole counts a body that has arrived whole.
 func (c *Cuts) NoteWhole(target, proxy string) {
-	if counts := c.targets.Get(target); counts != nil {
-		c.note(cutKey{counts, proxy}, 0)
+	key := cutKey{c.targets.Get(target), proxy}
+	if key.target == nil {
+		return
 	}
-}
-
-// noteCut counts a body that has broken off, and reports whether it counts against its proxy.
-func (c *Cuts) noteCut(target, proxy string) bool {
-	key := cutKey{proxy: proxy}
-	c.targets.Update(target, cutMemory, func(counts *bodies) *bodies {
-		if counts == nil {
-			counts = &bodies{all: 1} // the earlier bodies were whole
-		}
-		key.target = counts
-		return counts
-	})
-	return c.note(key, 1) > clearLead
-}
-
-// note compares a body with those that the other proxies have brought since the previous one of its own, and returns the lead. cut is 0 or 1.
-func (c *Cuts) note(key cutKey, cut int) float64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	counts, p := key.target, c.proxies.Get(key)
-	if others := counts.all - p.seen.all; others > 0 {
-		share := float64(counts.cut-p.seen.cut) / float64(others)
-		p.lead += leadWeight * (float64(cut) - share - p.lead)
+	s := c.proxies.Get(key)
+	s.whole++
+	if s.whole >= soundAfter || !s.hasCut {
+		key.target.count++
 	}
-	counts.all++
-	counts.cut += cut
-	p.seen = *counts
-	c.proxies.Put(key, p, cutMemory)
-	return p.lead
+	s.seen = key.target.count
+	c.proxies.Put(key, s, cutMemory)
+}
+
+// noteCut counts a body that has broken off, and reports whether it counts against its proxy. The first of each proxy does, which is too little
+// for a fault. again reports whether an earlier attempt of the request was cut too. The URL may then be the cause, so the series goes on.
+func (c *Cuts) noteCut(target, proxy string, again bool) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	key := cutKey{c.targets.Get(target), proxy}
+	if key.target == nil {
+		key.target = &soundBodies{}
+	}
+	c.targets.Put(target, key.target, cutMemory)
+	s := c.proxies.Get(key)
+	if !again {
+		c.proxies.Put(key, bodySeries{hasCut: true, seen: key.target.count}, cutMemory)
+	}
+	return !s.hasCut || s.seen < key.target.count
 }

@@ -92,7 +92,9 @@ func (h *hearing) weigh(ctx context.Context, a *Attempt) {
 		a.verdict.Compared = true // so that nothing is reported
 		return
 	}
-	a.ofSite = a.Result.BrokeOff && !h.Cuts.noteCut(h.Target, a.Proxy)
+	if first := h.attempts[0]; a.Result.BrokeOff {
+		a.ofSite = !h.Cuts.noteCut(h.Target, a.Proxy, a != first && first.Result.BrokeOff)
+	}
 	if last := h.attempts[len(h.attempts)-1]; a != last && last.Result.Kind.Succeeded() {
 		brief, cancel := context.WithTimeout(ctx, briefCall)
 		defer cancel()

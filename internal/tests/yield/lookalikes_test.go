@@ -70,6 +70,10 @@ func limitedImages() []named {
 		{"images-only-rare", goal{ratio: 0.25, lost: 0.1}, site(inTurn(4, 1), 6, 300, imageLimit(0.2))},
 		{"images-only-ban", keeping(3), site(inTurn(1, 1), 6, 300, banning)},
 		{"images-only-noise", keeping(0.25), site(inTurn(1, 1), 6, 300, imageLimit(0.5), atRandom(0.02, 429, 503, 403))},
+		{"images-only-badurls", goal{ratio: 0.25, lost: 0.05}, badURLs(0.05, 1, refuse(429)).with(func(c *crawl) {
+			c.answers, c.url = firstOf(imageLimit(0.5), c.answers), inTurn(1, 1)
+			c.proxies, c.workers, c.once = 3, 6, true
+		})},
 		{"one-limit-8", keeping(0.8), site(inTurn(1, 8), 8, 240, perSecond(2).behaviour())},
 		{"one-limit-4-ban", keeping(8), site(inTurn(1, 4), 4, 240, perSecond(0.5).blocking(6, 600, resetting).behaviour()).with(func(c *crawl) { c.proxies = 6 })},
 		{"images-noise-1", keeping(0.4), site(inTurn(1, 1), 4, 180, pageLimit(0.5), noise)},
@@ -89,6 +93,17 @@ func paidCrawls() []named {
 	subdomains := func(c *crawl) {
 		c.url = func(n int) (string, string) { return fmt.Sprint("s", n/10, ".shop.test"), fmt.Sprint("/page/", n) }
 	}
+	afterRedirect := site(perSecond(1), 150).with(func(c *crawl) { // the site does refuse the regular proxies
+		c.url = func(n int) (string, string) {
+			if n == 0 {
+				return "shop.test", "/page/0"
+			}
+			return shopPage(n)
+		}
+		c.answers = firstOf(
+			when(func(r *request) bool { return !isShop(r) }, redirect("/page/0")),
+			when(func(r *request) bool { return !r.exits[r.from].paid }, refuse(429)))
+	})
 	unpaid := func(percent, allowed int) goal { return goal{percent: percent, allowed: allowed, unpaid: true} }
 	spent := func(l *limit) { l.spent = l.n }
 	return []named{
@@ -96,13 +111,14 @@ func paidCrawls() []named {
 		{"paid-hosts", unpaid(80, 315), site(perSecond(0.5), 200).with(subdomains)},
 		{"paid-hosts-window", goal{percent: 90, allowed: 450, lost: 0.65, unpaid: true}, site(perWindow(30, 60), 300).with(subdomains)},
 		{"free-hosts-window", goal{percent: 90, allowed: 450, lost: 0.25}, site(perWindow(30, 60), 300).with(subdomains).with(func(c *crawl) { c.exits = c.exits[:3] })},
+		{"paid-after-redirect", goal{ratio: 0.7, lost: 0.05}, afterRedirect},
 		{"paid-spent", goal{ratio: 0.5, lost: 0.05}, site(perWindow(30, 120).with(spent), 200)},
 		{"paid-spent-ra", goal{ratio: 0.8, lost: 0.05}, site(perWindow(100, 240).asking().with(spent), 200)},
 		{"paid-slowpages", goal{percent: 90, allowed: 135, lost: 0.1}, site(perSecond(0.2), 200).with(func(c *crawl) { c.think, c.workers = 5*time.Second, 24 })},
 	}
 }
 
-// droppedConnections look like flaky proxies.
+// droppedConnections look like flaky proxies, or the reverse.
 func droppedConnections() []named {
 	hangUp := &answer{think: 50 * time.Millisecond}
 	dropping := func(l limit) limit { return l.refusedBy(hangUp) }
@@ -112,6 +128,9 @@ func droppedConnections() []named {
 	inSessions := func(c *crawl) {
 		c.sessions, c.header, c.once = true, ownCookie, false
 		c.proxies, c.workers = 4, 4
+	}
+	flaky := func(opening behaviour) crawl {
+		return crawl{tunnels: firstOf(opening, atRandom(0.35, 503)), proxies: 8, workers: 6, length: 240}
 	}
 	bucket, shared := dropping(perSecond(0.5)), func(l *limit) { l.key = together }
 	noise := when(func(r *request) bool { return r.luck("noise") < 0.2 }, hangUp)
@@ -123,13 +142,15 @@ func droppedConnections() []named {
 		{"drop-together", keeping(0.9), site(dropping(perSecond(2)).with(shared).behaviour(), 8, 300)},
 		{"drop-together-mild", keeping(floor), site(dropping(perSecond(6)).with(shared).behaviour(), 8, 120).with(func(c *crawl) { c.workers = 5 })},
 		{"drop-together-many", keeping(0.9), site(dropping(perSecond(3)).with(shared).behaviour(), 30, 200)},
+		{"flaky-after-outage", atLeast(floor).overSeeds(9), flaky(during(span{3, 15}, refuse(503)))},
+		{"flaky-worse-first", atLeast(floor), flaky(when(func(r *request) bool { return r.at < seconds(20) && r.luck("start") < 0.7 }, refuse(503)))},
 		{"session-drop", keeping(0.85), site(bucket.behaviour(), 4, 200).with(inSessions)},
 		{"session-drop-ban", goal{ratio: 8, noBan: true}, site(bucket.blocking(10, 600, resetting).behaviour(), 4, 200).with(inSessions)},
 		{"session-drop-urls", keeping(0.85), badURLs(0.1, 1, hangUp).with(inSessions)},
 	}
 }
 
-// cutBodies look like a proxy that cuts bodies.
+// cutBodies look like a proxy that cuts bodies, or the reverse.
 func cutBodies() []named {
 	large := &answer{status: http.StatusOK, think: pageTime, cut: true, size: 1_100_000} // the client has begun to read it, so there is no retry
 	site := func(share float64, run int) crawl {
@@ -140,6 +161,7 @@ func cutBodies() []named {
 	}
 	return []named{
 		{"cut-files", keeping(0.9), site(0.95, 20).with(func(c *crawl) { c.length = 300 })},
+		{"cut-by-most-proxies", goal{ratio: 3, lost: 0.05}, crawl{exits: append(slices.Repeat([]exit{{breaks: 1}}, 9), exit{}), shuffle: true, workers: 3, once: true, length: 120}},
 		{"cut-half", keeping(0.9), site(0.5, 1)},
 	}
 }
