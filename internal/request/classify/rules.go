@@ -261,8 +261,8 @@ func (r *Rules) networkError(stage upstream.Stage, err error) *Error {
 	case upstream.Securing:
 		return &Error{By: Target, Doing: "securing the connection", kind: Unanswered, shed: isCutOff(err)}
 	case upstream.Waiting:
-		if r.Relayed && !upstream.TimedOut(err) { // a proxy that works would answer for a site that hangs up
-			return responseError(Proxy, false)
+		if r.Relayed && !upstream.TimedOut(err) { // most proxies answer for a site that hangs up, but some pass that on
+			return responseError(Proxy, isCutOff(err))
 		}
 		return responseError(Target, isCutOff(err))
 	default:

@@ -91,7 +91,7 @@ func TestFailure(t *testing.T) {
 	}{
 		"dead proxy":             {tunneled, at(upstream.Connecting, io.EOF), classify.Proxy, classify.Unusable, true, false},
 		"site hangs up":          {tunneled, at(upstream.Waiting, io.EOF), classify.Target, classify.Unanswered, true, true},
-		"relaying proxy does":    {classify.Rules{Relayed: true}, at(upstream.Waiting, io.EOF), classify.Proxy, classify.Unanswered, true, false},
+		"relaying proxy does":    {classify.Rules{Relayed: true}, at(upstream.Waiting, io.EOF), classify.Proxy, classify.Unanswered, true, true},
 		"silence behind it":      {classify.Rules{Relayed: true}, at(upstream.Waiting, os.ErrDeadlineExceeded), classify.Target, classify.Unanswered, true, true},
 		"broken body":            {tunneled, at(upstream.Receiving, io.ErrUnexpectedEOF), classify.Target, classify.SiteError, true, false},
 		"site that needs tunnel": {classify.Rules{Inspected: true}, at(upstream.Waiting, errors.New("malformed HTTP")), classify.Target, classify.SiteError, false, false},

@@ -54,8 +54,8 @@ func (c *Cuts) NoteWhole(target, proxy string) {
 	c.proxies.Put(key, s, cutMemory)
 }
 
-// noteCut counts a body that has broken off, and reports whether it counts against its proxy. The first of each proxy does, which is too little
-// for a fault. again reports whether an earlier attempt of the request was cut too. The URL may then be the cause, so the series goes on.
+// noteCut counts a body that has broken off, and reports whether it counts against its proxy. again reports whether an earlier attempt of the request
+// was cut too. The URL may then be the cause, so the series goes on.
 func (c *Cuts) noteCut(target, proxy string, again bool) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -68,5 +68,5 @@ func (c *Cuts) noteCut(target, proxy string, again bool) bool {
 	if !again {
 		c.proxies.Put(key, bodySeries{hasCut: true, seen: key.target.count}, cutMemory)
 	}
-	return !s.hasCut || s.seen < key.target.count
+	return s.seen < key.target.count
 }

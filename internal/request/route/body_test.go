@@ -57,7 +57,7 @@ func TestProxyThatBreaksOffEveryBodyLeaves(t *testing.T) {
 			for _, name := range []string{"b", "c", "d"} {
 				f.site(name, halfThen(otherHalf))
 			}
-			if got := f.fetchAll(200)["a"]; got > 5 {
+			if got := f.fetchAll(200)["a"]; got > 6 {
 				f.Errorf("the proxy has had %d attempts", got)
 			}
 			f.equal("faults", &f.store.Faults, "a unreachable shop.test")

@@ -82,15 +82,9 @@ func (c *conclusion) begin(end history.End) {
 // end is called once, at the end of the body. It releases the lease.
 func (c *conclusion) end(how ending) {
 	a, visit := c.reply.attempt, c.visit()
-	telling := a.Suspected || !a.Follows // the page behind a suspected redirect is no good one
-	if c.reply.looked && telling && !a.Rotating && visit.Compares() {
-		visit.Looked(a.Proxy, a.Suspected) // a proxy that gets only block pages is offered last
-	}
+	c.noteBody(how)
 	c.record.count(c.reply.resultAfter(how, c.gateway))
 	c.ended = time.Now()
-	if j := &c.verdicts.judge; c.defers && !how.isBroken() {
-		j.Cuts.NoteWhole(j.Target, a.Proxy)
-	}
 	switch {
 	case c.defers && how == cutOff:
 		c.endCutOff()
@@ -109,6 +103,18 @@ func (c *conclusion) end(how ending) {
 	visit.Close()
 	if a.Result.Kind == classify.Redirected { // the next request needs room on the same proxy
 		visit.Settle()
+	}
+}
+
+// noteBody passes on what a body shows about its proxy.
+func (c *conclusion) noteBody(how ending) {
+	a, j := c.reply.attempt, &c.verdicts.judge
+	telling := a.Suspected || !a.Follows // the page behind a suspected redirect is no good one
+	if c.reply.looked && telling && !a.Rotating && j.Visit.Compares() {
+		j.Visit.Looked(a.Proxy, a.Suspected) // a proxy that gets only block pages is offered last
+	}
+	if c.defers && !how.isBroken() {
+		j.Cuts.NoteWhole(j.Target, a.Proxy)
 	}
 }
 

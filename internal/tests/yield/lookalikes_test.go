@@ -133,6 +133,11 @@ func droppedConnections() []named {
 		return crawl{tunnels: firstOf(opening, atRandom(0.35, 503)), proxies: 8, workers: 6, length: 240}
 	}
 	bucket, shared := dropping(perSecond(0.5)), func(l *limit) { l.key = together }
+	near := func(rate float64) crawl { // a drop takes as long as a page
+		c := site(dropping(perSecond(rate)).with(shared).behaviour(), 8, 90)
+		c.think, c.gateway = time.Millisecond, true
+		return c
+	}
 	noise := when(func(r *request) bool { return r.luck("noise") < 0.2 }, hangUp)
 	return []named{
 		{"drop-bucket", keeping(floor), site(bucket.behaviour(), 4, 300)},
@@ -140,6 +145,8 @@ func droppedConnections() []named {
 		{"drop-noise", keeping(floor), site(firstOf(noise, bucket.behaviour()), 4, 300)},
 		{"drop-ban", keeping(10), site(bucket.blocking(20, 600, resetting).behaviour(), 6, 300)},
 		{"drop-together", keeping(0.9), site(dropping(perSecond(2)).with(shared).behaviour(), 8, 300)},
+		{"drop-together-near", keeping(0.85), near(4)},
+		{"drop-together-near-8", keeping(0.8), near(8)},
 		{"drop-together-mild", keeping(floor), site(dropping(perSecond(6)).with(shared).behaviour(), 8, 120).with(func(c *crawl) { c.workers = 5 })},
 		{"drop-together-many", keeping(0.9), site(dropping(perSecond(3)).with(shared).behaviour(), 30, 200)},
 		{"flaky-after-outage", atLeast(floor).overSeeds(9), flaky(during(span{3, 15}, refuse(503)))},
