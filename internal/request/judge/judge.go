@@ -92,15 +92,21 @@ func (h *hearing) weigh(ctx context.Context, a *Attempt) {
 		a.verdict.Compared = true // so that nothing is reported
 		return
 	}
-	if first := h.attempts[0]; a.Result.BrokeOff {
-		a.ofSite = !h.Cuts.noteCut(h.Target, a.Proxy, a != first && first.Result.BrokeOff)
-	}
+	a.ofSite = a.Result.BrokeOff && !h.countsCut(a)
 	if last := h.attempts[len(h.attempts)-1]; a != last && last.Result.Kind.Succeeded() {
 		brief, cancel := context.WithTimeout(ctx, briefCall)
 		defer cancel()
 		ctx = brief
 	}
 	h.compare(ctx, a, a.Result)
+}
+
+// countsCut notes a body that has broken off, and reports whether it counts against its proxy. The retry of a sticky session does, or else the
+// URL would be blamed without a second proxy, and the session would never move.
+func (h *hearing) countsCut(a *Attempt) bool {
+	first := h.attempts[0]
+	again := a != first && first.Result.BrokeOff
+	return h.Cuts.noteCut(h.Target, a.Proxy, again) || (again && a.Proxy == first.Proxy)
 }
 
 // refusesHost reports whether a result sends a target from the host's own address to the proxies. The local proxy answers 502 for a site that

@@ -169,6 +169,7 @@ func cutBodies() []named {
 	return []named{
 		{"cut-files", keeping(0.9), site(0.95, 20).with(func(c *crawl) { c.length = 300 })},
 		{"cut-by-most-proxies", goal{ratio: 3, lost: 0.05}, crawl{exits: append(slices.Repeat([]exit{{breaks: 1}}, 9), exit{}), shuffle: true, workers: 3, once: true, length: 120}},
+		{"cut-in-a-session", goal{stall: 30}, draw(1001).crawl},
 		{"cut-half", keeping(0.9), site(0.5, 1)},
 	}
 }
