@@ -103,6 +103,12 @@ func (d *directTo) RoundTrip(r *http.Request) (*http.Response, error) {
 	return w.Result(), nil
 }
 
+// peer is the credential of a replica, which accepts only its own.
+type peer string
+
+func (p peer) Credential() string            { return string(p) }
+func (p peer) Verify(credential string) bool { return credential == string(p) }
+
 func TestSuccessorTellsPredecessor(t *testing.T) {
 	forward := forwardProxy(t)
 	tokens := func(texts ...string) (a access) {
@@ -115,19 +121,23 @@ func TestSuccessorTellsPredecessor(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		earlier, later access
+		credential     peer // of the later one
 		stops          bool
 	}{
 		"no tokens":          {stops: true},
-		"only named tokens":  {access{}.withOwnToken(), access{}.withOwnToken(), true},
-		"during a rotation":  {tokens("old"), tokens("new", "old"), true},
-		"with a wrong token": {tokens("old"), tokens("other"), false},
-		"without the token":  {tokens("old"), access{}, false},
+		"only named tokens":  {access{}.withOwnToken(), access{}.withOwnToken(), "replica", true},
+		"an unknown replica": {access{}.withOwnToken(), access{}.withOwnToken(), "stranger", false},
+		"an empty key":       {access{}.withOwnToken(), access{}, "", false},
+		"during a rotation":  {tokens("old"), tokens("new", "old"), "", true},
+		"with a wrong token": {tokens("old"), tokens("other"), "", false},
+		"without the token":  {tokens("old"), access{}, "", false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				earlier, later := newReplica(t, &manifest.Configuration{}, nil), newReplica(t, &manifest.Configuration{}, nil)
 				earlier.loseLease(forward)
 				earlier.access, later.access = c.earlier, c.later
+				earlier.cluster.Peers, later.cluster.Peers = peer("replica"), c.credential
 				way := &directTo{testReplica: earlier}
 				way.refusals.Store(3)
 				later.peers, later.elector.predecessor, later.elector.other = way, "earlier.test:8090", "later.test:8090"

@@ -16,11 +16,13 @@ import (
 )
 
 // A leader that cannot reach the API server learns of its successor from a notice, which the successor sends to its API. The notice
-// is signed with the tokens of the API. It holds no token, because another pod may have the address by then.
+// has the successor's credential as a replica. It is also signed with the server's tokens, for a predecessor that was cut off before
+// it learned that replica's key. It holds no token, because another pod may have the address by then.
 const (
 	noticePath      = "/replica/successor"
 	addressHeader   = "Proxyfleet-Successor"
 	signatureHeader = "Proxyfleet-Signature"
+	peerHeader      = "Proxyfleet-Peer"
 
 	noticeTimeout = 5 * time.Second
 	// The delay between two attempts doubles from firstNoticeRetry to lastNoticeRetry.
@@ -31,7 +33,8 @@ const (
 // notice says that the replica at an address has ended a tenure of this one.
 type notice struct{ tenure, address string }
 
-// signatures returns one signature for each token. Without tokens, a sender proves only that it can read the Lease.
+// signatures returns one signature for each token that replicas share. Without any the key is empty, which proves only that the
+// sender can read the Lease.
 func (n notice) signatures(a access) (all []string) {
 	tokens := []secret.Text{{}}
 	if a.tokens != nil && !a.ownToken {
@@ -69,6 +72,9 @@ func (r *replica) sendNotice(ctx context.Context, to string, n notice) error {
 	request.Close = true
 	request.Header.Set(addressHeader, n.address)
 	request.Header.Set(signatureHeader, strings.Join(n.signatures(r.access), " "))
+	if peers := r.cluster.Peers; peers != nil {
+		request.Header.Set(peerHeader, peers.Credential())
+	}
 	answer, err := r.peers.RoundTrip(request)
 	if err != nil {
 		return err
@@ -83,14 +89,25 @@ func (r *replica) receiveNotice(req *http.Request) bool {
 	}
 	_, tenure, self := r.cluster.Elector.LastLeader()
 	n := notice{tenure, req.Header.Get(addressHeader)}
-	sent := strings.Fields(req.Header.Get(signatureHeader))
-	valid := self && tenure != "" && slices.ContainsFunc(n.signatures(r.access), func(want string) bool {
-		return slices.ContainsFunc(sent, func(got string) bool { return hmac.Equal([]byte(got), []byte(want)) })
-	})
+	valid := self && tenure != "" && r.authentic(n, req.Header)
 	if valid {
 		r.notice.Store(&n)
 	}
 	return valid
+}
+
+// authentic reports whether a replica has sent a notice.
+func (r *replica) authentic(n notice, h http.Header) bool {
+	if peers := r.cluster.Peers; peers != nil && peers.Verify(h.Get(peerHeader)) {
+		return true
+	}
+	if r.access.ownToken { // clients need tokens, and the signature would need none
+		return false
+	}
+	sent := strings.Fields(h.Get(signatureHeader))
+	return slices.ContainsFunc(n.signatures(r.access), func(want string) bool {
+		return slices.ContainsFunc(sent, func(got string) bool { return hmac.Equal([]byte(got), []byte(want)) })
+	})
 }
 
 // lastLeader returns the replica that was last known to lead, from the Lease or from a notice.

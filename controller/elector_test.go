@@ -472,3 +472,16 @@ func TestCredentials(t *testing.T) {
 	poll.Until(t, "the credential expires", func() bool { return !leader.Verify(valid) })
 	poll.Until(t, "a new one is valid", func() bool { return leader.Verify(follower.Credential()) })
 }
+
+// A leader that is cut off accepts the credential of the replica that has taken its Lease.
+func TestSuccessorHasCredentialForPredecessor(t *testing.T) {
+	cfg := short(restOf(t, sharedCluster(t).Kubeconfig()), newLease(t), "a:1")
+	earlier, earlierErr := NewElector(cfg)
+	later, err := NewElector(cfg)
+	testenv.Check(t, errors.Join(earlierErr, err, earlier.lock.claim(t.Context()), later.lock.read(t.Context())))
+	later.publishKey(t.Context())
+	testenv.Check(t, errors.Join(earlier.lock.read(t.Context()), later.lock.update(t.Context(), later.lock.hold)))
+	if !earlier.Verify(later.Credential()) {
+		t.Error("the credential is refused")
+	}
+}

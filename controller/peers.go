@@ -41,10 +41,13 @@ func (e *Elector) publishKey(ctx context.Context) {
 	}
 }
 
-// Credential returns a value that identifies this replica to the last leader, or "" if none is known. It expires when
-// the leader has been renewing its Lease for LeaseDuration, not counting an outage of the API server. With Verify it implements discovery.Peers.
+// Credential returns a value that identifies this replica to the last leader other than itself, or "" if none is known. It expires when
+// that leader has been renewing its Lease for LeaseDuration, not counting an outage of the API server. With Verify it implements discovery.Peers.
 func (e *Elector) Credential() string {
 	seen := e.lock.last()
+	if seen.holder() == e.lock.identity {
+		seen = e.lock.previous()
+	}
 	if seen.holder() == "" || seen.Spec.RenewTime == nil {
 		return ""
 	}
