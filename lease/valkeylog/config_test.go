@@ -65,24 +65,54 @@ func TestPassword(t *testing.T) {
 	})
 }
 
-func TestTLS(t *testing.T) {
-	t.Parallel()
+// certificate returns the files of a self-signed certificate for the hosts of a template.
+func certificate(t *testing.T, template *x509.Certificate) (cert, key string) {
 	public, private, err := ed25519.GenerateKey(nil)
 	must(t, err)
-	template := &x509.Certificate{NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour), IPAddresses: []net.IP{{127, 0, 0, 1}}}
+	template.NotBefore, template.NotAfter = time.Now().Add(-time.Hour), time.Now().Add(time.Hour)
 	template.Subject.CommonName = "test"
 	certDER, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
 	must(t, err)
 	keyDER, err := x509.MarshalPKCS8PrivateKey(private)
 	must(t, err)
-	cert := file(t, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certDER})))
-	key := file(t, string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER})))
+	cert = file(t, string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certDER})))
+	key = file(t, string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER})))
+	return cert, key
+}
+
+func TestTLS(t *testing.T) {
+	t.Parallel()
+	cert, key := certificate(t, &x509.Certificate{IPAddresses: []net.IP{{127, 0, 0, 1}}})
 	port := valkeytest.FreePort(t)
 	valkeytest.Start(t, valkeytest.Valkey, "tls-port "+port, "tls-cert-file "+cert, "tls-key-file "+key, "tls-ca-cert-file "+cert)
 
 	url := "valkeys://127.0.0.1:" + port + "/test?" + shortTerm + "&cert_file=" + cert + "&key_file=" + key
 	refused(t, valkeylog.Config{URL: url})
 	write(t, open(t, url+"&ca_file="+cert), lease.Record{Lease: "a"})
+}
+
+// Clusters and sentinels announce IP addresses, which the certificate of a hosted engine does not cover.
+func TestTLSWithAnnouncedAddresses(t *testing.T) {
+	t.Parallel()
+	cert, key := certificate(t, &x509.Certificate{DNSNames: []string{"localhost"}})
+	start := func(config ...string) (s *valkeytest.Server, port string) {
+		port = valkeytest.FreePort(t)
+		config = append(config, "tls-port "+port, "tls-cert-file "+cert, "tls-key-file "+key, "tls-ca-cert-file "+cert, "tls-auth-clients no")
+		return valkeytest.Start(t, valkeytest.Valkey, config...), port
+	}
+	node, nodePort := start("cluster-enabled yes", "tls-cluster yes", "cluster-port "+valkeytest.FreePort(t), "cluster-announce-ip 127.0.0.1")
+	node.Do("CLUSTER", "ADDSLOTSRANGE", "0", "16383")
+	primary, primaryPort := start()
+	_, sentinelPort := start("tls-replication yes", "sentinel monitor main 127.0.0.1 "+primaryPort+" 1")
+	node.Await("cluster_state:ok", "CLUSTER", "INFO")
+	node.Released()
+	primary.Released()
+
+	options := "/test?" + longTerm + "&ca_file=" + cert
+	for _, rest := range []string{nodePort + options, sentinelPort + options + "&master_set=main"} {
+		refused(t, valkeylog.Config{URL: "valkeys://127.0.0.1:" + rest})
+		write(t, open(t, "valkeys://localhost:"+rest), lease.Record{Lease: "a"})
+	}
 }
 
 // The holder follows the sentinels at once, while the old primary still accepts writes.

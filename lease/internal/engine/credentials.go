@@ -1,12 +1,15 @@
 package engine
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/valkey-io/valkey-go"
@@ -29,8 +32,22 @@ func (a *Address) setCredentials(o *valkey.ClientOption) error {
 	if a.usesTLS() {
 		o.TLSConfig, tlsErr = a.tlsConfig()
 		o.Sentinel.TLSConfig = o.TLSConfig
+		o.DialCtxFn = a.dialTLS
 	}
 	return errors.Join(passwordErr, sentinelErr, tlsErr)
+}
+
+// dialTLS connects to a node. Clusters and sentinels announce IP addresses, which certificates seldom cover, so such a node may
+// show the certificate of the URL's host instead.
+func (a *Address) dialTLS(ctx context.Context, node string, dialer *net.Dialer, c *tls.Config) (net.Conn, error) {
+	conn, err := (&tls.Dialer{NetDialer: dialer, Config: c}).DialContext(ctx, "tcp", node)
+	mismatch, ok := errors.AsType[x509.HostnameError](err)
+	if !ok || net.ParseIP(mismatch.Host) == nil || slices.Contains(a.hosts, node) {
+		return conn, err
+	}
+	c = c.Clone()
+	c.ServerName, _, _ = net.SplitHostPort(a.hosts[0]) // addHost has joined it
+	return (&tls.Dialer{NetDialer: dialer, Config: c}).DialContext(ctx, "tcp", node)
 }
 
 func readPassword(option, path, fallback string) (string, error) {
