@@ -12,7 +12,7 @@ type Config struct {
 	// URL is valkey://[USER@]HOST[:PORT]/NAME[?OPTION=VALUE&…]. The scheme redis means the same; valkeys and rediss add TLS.
 	// Processes with the same NAME share one log. HOST may be a node of a cluster. Required. The options are:
 	//
-	//	addr                    a further node of the cluster, or a further sentinel; may be repeated
+	//	addr                    a further node of the cluster, or a further sentinel; may be repeated. List every sentinel
 	//	master_set              the primary's name at the sentinels; the hosts are then sentinels
 	//	db                      the number of the database; defaults to 0
 	//	replicas                how many replicas must confirm each write (WAIT); defaults to 0

@@ -144,3 +144,19 @@ func TestCluster(t *testing.T) {
 	write(t, log, lease.Record{Lease: "after"})
 	wantStored(t, log, url, 2)
 }
+
+func TestClusterOutlastsTheNodeOfTheURL(t *testing.T) {
+	t.Parallel()
+	primary, replica := valkeytest.StartCluster(t)
+	log := open(t, primary.Released().URL(longTerm))
+	write(t, log, lease.Record{Lease: "before"})
+	primary.Await(replica.Port, "CLUSTER", "SLOTS")
+	for range 2 { // the holder asks again only when it has read the last answer
+		primary.Do("CONFIG", "RESETSTAT")
+		primary.Await("cmdstat_cluster|shards", "INFO", "commandstats")
+	}
+	primary.Kill()
+	replica.Do("CLUSTER", "FAILOVER", "TAKEOVER")
+	write(t, log, lease.Record{Lease: "after"})
+	replica.Await("after", "HKEYS", "{test}:log")
+}

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/proxyfleet/fleet/secret"
@@ -35,6 +36,7 @@ type Address struct {
 	hosts        []string
 	masterSet    string
 	db           int
+	nodes        atomic.Pointer[[]string] // of a cluster, as last seen
 
 	user, sentinelUser                 string
 	password                           secret.Text

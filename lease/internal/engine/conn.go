@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -13,11 +14,16 @@ import (
 	"github.com/valkey-io/valkey-go"
 )
 
-const bufferSize = 64 << 10
+const (
+	bufferSize = 64 << 10
+	// nodesRefresh is how often a connection to a cluster asks for its nodes.
+	nodesRefresh = 2 * time.Second
+)
 
 // Conn is one connection to the primary that has the keys of an address. It never reconnects, so its user notices each restart
 // and failover, and WAIT covers its writes. After an error the user closes it and dials again. It is safe for concurrent use.
 type Conn struct {
+	address   *Address
 	client    valkey.Client
 	wire      valkey.DedicatedClient
 	timeout   time.Duration
@@ -27,11 +33,30 @@ type Conn struct {
 
 // Dial finds the primary and connects to it. It asks the sentinels if the address has a master set, and detects a cluster.
 func (a *Address) Dial() (*Conn, error) {
+	c, err := a.dial(a.hosts)
+	nodes := a.nodes.Load()
+	if err == nil || nodes == nil || Misconfigured(err) {
+		return c, err
+	}
+	// The other nodes come second, because another engine may have got one of their addresses.
+	c, nodesErr := a.dial(*nodes)
+	if nodesErr != nil {
+		return nil, err
+	}
+	if c.client.Mode() != valkey.ClientModeCluster {
+		c.Close()
+		return nil, err
+	}
+	return c, nil
+}
+
+func (a *Address) dial(hosts []string) (*Conn, error) {
 	dialer := net.Dialer{Timeout: a.Timeout()}
 	o := valkey.ClientOption{
-		InitAddress: slices.Clone(a.hosts), ShuffleInit: true, SelectDB: a.db, Dialer: dialer, ConnWriteTimeout: a.Timeout(),
-		Sentinel:     valkey.SentinelOption{MasterSet: a.masterSet, Dialer: dialer},
-		DisableCache: true, DisableRetry: true, PipelineMultiplex: -1,
+		InitAddress: slices.Clone(hosts), ShuffleInit: true, SelectDB: a.db, Dialer: dialer, ConnWriteTimeout: a.Timeout(),
+		ClusterOption: valkey.ClusterOption{ShardsRefreshInterval: nodesRefresh},
+		Sentinel:      valkey.SentinelOption{MasterSet: a.masterSet, Dialer: dialer},
+		DisableCache:  true, DisableRetry: true, PipelineMultiplex: -1,
 		ReadBufferEachConn: bufferSize, WriteBufferEachConn: bufferSize,
 	}
 	if err := a.setCredentials(&o); err != nil {
@@ -41,10 +66,21 @@ func (a *Address) Dial() (*Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Conn{client: client, timeout: a.Timeout(), unusedKey: a.Key("unused")}
+	c := &Conn{address: a, client: client, timeout: a.Timeout(), unusedKey: a.Key("unused")}
 	c.primary = c.electedPrimary()
 	c.wire, _ = client.Dedicate() // Close releases it.
+	c.rememberNodes()
 	return c, nil
+}
+
+// rememberNodes lets Dial find a cluster after the nodes of the URL have died.
+func (c *Conn) rememberNodes() {
+	if c.client.Mode() != valkey.ClientModeCluster {
+		return
+	}
+	if nodes := slices.Collect(maps.Keys(c.client.Nodes())); len(nodes) > 0 {
+		c.address.nodes.Store(&nodes)
+	}
 }
 
 // Confirms reports whether the sentinels, if there are any, still name the primary of c. It asks them afresh, because c may have
@@ -116,6 +152,7 @@ func (c *Conn) Subscribe(ctx context.Context, receive func(valkey.PubSubMessage)
 
 // Close closes the connection.
 func (c *Conn) Close() {
+	c.rememberNodes()
 	c.wire.Close()
 	c.client.Close()
 }
