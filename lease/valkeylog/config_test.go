@@ -1,10 +1,14 @@
 package valkeylog_test
 
 import (
+	"bytes"
+	"context"
 	"crypto/ed25519"
 	"crypto/rand"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
+	"io"
 	"net"
 	"os"
 	"path/filepath"
@@ -159,4 +163,36 @@ func TestClusterOutlastsTheNodeOfTheURL(t *testing.T) {
 	replica.Do("CLUSTER", "FAILOVER", "TAKEOVER")
 	write(t, log, lease.Record{Lease: "after"})
 	replica.Await("after", "HKEYS", "{test}:log")
+}
+
+// Redis 6 takes the first line of a script for Lua, which it is not.
+func TestOldEngineIsRefused(t *testing.T) {
+	t.Parallel()
+	engine := valkeytest.Start(t, valkeytest.Valkey)
+	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	must(t, err)
+	defer l.Close()
+	go func() {
+		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
+			go relayWithoutShebang(c, "127.0.0.1:"+engine.Port)
+		}
+	}()
+	_, err = tryOpen(t, valkeylog.Config{URL: "redis://" + l.Addr().String() + "/test?" + longTerm}, time.Minute)
+	if err == nil || errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "Redis 7") {
+		t.Errorf("Open = %v, want a final error that names Redis 7", err)
+	}
+}
+
+func relayWithoutShebang(c net.Conn, address string) {
+	defer c.Close()
+	engine, err := net.Dial("tcp", address)
+	if err != nil {
+		return
+	}
+	defer engine.Close()
+	go func() { _, _ = io.Copy(c, engine) }()
+	b := make([]byte, 64<<10)
+	for n, err := c.Read(b); err == nil; n, err = c.Read(b) {
+		_, _ = engine.Write(bytes.ReplaceAll(b[:n], []byte("#!lua"), []byte("# lua"))) // the client notices a failure
+	}
 }

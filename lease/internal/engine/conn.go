@@ -20,6 +20,8 @@ const (
 	nodesRefresh = 2 * time.Second
 )
 
+var errTooOld = errors.New("the engine is too old: use Valkey, or Redis 7 or later")
+
 // Conn is one connection to the primary that has the keys of an address. It never reconnects, so its user notices each restart
 // and failover, and WAIT covers its writes. After an error the user closes it and dials again. It is safe for concurrent use.
 type Conn struct {
@@ -140,6 +142,9 @@ func (c *Conn) call(ctx context.Context, send func(context.Context) error) error
 	if errors.Is(err, context.DeadlineExceeded) { // Callers must not take it for their own deadline.
 		err = errors.New("no answer within " + c.timeout.String())
 	}
+	if refusal, ok := errors.AsType[*valkey.ValkeyError](err); ok && strings.Contains(refusal.Error(), "unexpected symbol near '#'") {
+		return errTooOld // it does not know the flags in the first line of a script
+	}
 	return err
 }
 
@@ -165,7 +170,7 @@ func Full(err error) bool {
 
 // Misconfigured reports whether an error needs a change of the configuration, so that a retry would not help.
 func Misconfigured(err error) bool {
-	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok || errors.Is(err, errTooOld) {
 		return true
 	}
 	refusal, ok := errors.AsType[*valkey.ValkeyError](err)
