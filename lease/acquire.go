@@ -56,6 +56,7 @@ func (m *Memory) Acquire(ctx context.Context, r Request) (Grant, error) {
 	if err != nil {
 		return Grant{}, err
 	}
+	keyed.brief = !r.Transient && m.history.IsBrief(ctx)
 	recent := m.activity.note(false, int(m.stale.proxies.Load()))
 	a := m.resolve(ctx, &keyed)
 	if a.err != nil {
@@ -66,7 +67,7 @@ func (m *Memory) Acquire(ctx context.Context, r Request) (Grant, error) {
 		recent = m.activity.note(true, int(m.stale.proxies.Load()))
 	}
 	m.stale.probeAhead(&keyed, fallback, recent)
-	return m.confirm(ctx, a, r.Transient)
+	return m.confirm(ctx, a, keyed.unlogged())
 }
 
 // applyRule returns a request with its key and the selector of its rule. Most requests depend on no rule, and are spared the lock.
@@ -353,7 +354,7 @@ func (m *Memory) open(p *member, r *request, now time.Time) *held {
 	h.ttl = r.TTL
 	h.since = now
 	h.expires = now.Add(r.TTL)
-	h.transient = r.Transient
+	h.transient, h.brief = r.unlogged(), r.brief
 	h.spread = r.Spread
 	h.country = r.countryOn(p.candidate)
 	h.client = r.Client

@@ -105,6 +105,11 @@ func (m *Memory) Stop() {
 	m.mu.Lock()
 	defer m.unlock()
 	m.advance()
+	for h := range m.expiry.all {
+		if h.brief { // its holder may outlast this process
+			m.log.lasting(h)
+		}
+	}
 	m.stopped = ErrStopped
 	m.waiting.fail(ErrStopped)
 	m.stale.stop()

@@ -22,6 +22,7 @@ type held struct {
 	trials  []*cooldown     // the half-open pairs that it tries
 	country string          // the country in its login, or empty
 	client  string          // see Request.Client; not logged
+	brief   bool            // the log gets it if it lasts
 	detour  bool            // the session has another proxy until this lease reports OK
 	idle    bool            // see Idler
 	spread  bool            // see Request.Spread; not logged

@@ -76,6 +76,14 @@ func (b *logBuffer) lease(h *held) {
 	b.add(r)
 }
 
+// lasting records an open lease, even if it was granted as a brief one.
+func (b *logBuffer) lasting(h *held) {
+	if h.brief {
+		h.transient, h.brief = false, false
+	}
+	b.lease(h)
+}
+
 // end records the end of a lease. Expiries are recorded too, so that a clock that is set back revives no lease.
 func (b *logBuffer) end(h *held, at time.Time) {
 	if b.log == nil || h.transient {

@@ -65,7 +65,7 @@ func (m *Memory) renew(id string, ttl time.Duration, now time.Time) (Lease, erro
 	if h.usage != nil {
 		h.usage.open.Put(counted{h})
 	}
-	m.log.lease(h)
+	m.log.lasting(h)
 	m.sessions.renew(h, now)
 	m.touched.load(p) // The proxy now comes free at another time.
 	for _, c := range h.trials {

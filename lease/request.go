@@ -16,7 +16,11 @@ type request struct {
 	key    targetKey
 	owner  *owner // nil until the store is locked
 	direct bool   // its own goroutine is choosing, and so gets a panic of the Chooser
+	brief  bool   // see shared.Slot.Brief
 }
+
+// unlogged reports whether the log does not get the grant.
+func (r *request) unlogged() bool { return r.Transient || r.brief }
 
 // restoredRequest is the inverse of request.record.
 func restoredRequest(r *Request) request { return request{Request: *r, key: targetKey(r.Target)} }

@@ -99,7 +99,15 @@ func (d *distant) wantReleased() {
 	}
 }
 
-func TestPageCostsOneCallAndOneWrite(t *testing.T) {
+func TestPageCostsOneCallAndNoWrite(t *testing.T) {
+	testCostOfPages(t, "", 0)
+}
+
+func TestPageOfASessionCostsOneCallAndOneWrite(t *testing.T) {
+	testCostOfPages(t, "s", 1)
+}
+
+func testCostOfPages(t *testing.T, session string, writesPerCall int) {
 	const pages = 50
 	for _, workers := range []int{1, 8} {
 		withDistantServer(t, workers, func(d *distant) {
@@ -108,7 +116,7 @@ func TestPageCostsOneCallAndOneWrite(t *testing.T) {
 				time.Sleep(time.Millisecond)
 				running.Go(func() {
 					for range pages {
-						if err := d.page(lease.Request{}); err != nil {
+						if err := d.page(lease.Request{Session: session}); err != nil {
 							d.Error(err)
 						}
 					}
@@ -117,8 +125,8 @@ func TestPageCostsOneCallAndOneWrite(t *testing.T) {
 			running.Wait()
 			d.wantReleased()
 			want := workers*pages + 1
-			if calls, writes := int(d.calls.Load()), int(d.log.writes.Load()); calls != want || writes != want {
-				d.Errorf("%d workers: %d calls and %d writes, want %d", workers, calls, writes, want)
+			if calls, writes := int(d.calls.Load()), int(d.log.writes.Load()); calls != want || writes != want*writesPerCall {
+				d.Errorf("%d workers: %d calls and %d writes, want %d and %d", workers, calls, writes, want, want*writesPerCall)
 			}
 		})
 	}

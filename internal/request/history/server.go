@@ -162,8 +162,14 @@ func (s *Server) Acquire(ctx context.Context, owner string, piggyback []byte, r 
 	if _, err := s.applyAll(ctx, owner, carried); err != nil {
 		return lease.Grant{}, nil, err
 	}
+	if _, slot := s.client.inProcess(); r.Session == "" {
+		if err := s.sync(ctx, carried); err != nil { // the grant of a brief lease waits for no record
+			return lease.Grant{}, nil, err
+		}
+		ctx = slot.Brief(ctx)
+	}
 	grant, said, err := s.acquire(ctx, owner, &events[last], r)
-	if err != nil { // a grant has waited for all earlier records
+	if err != nil { // any other grant has waited for all earlier records
 		err = cmp.Or(s.sync(ctx, carried), err)
 	}
 	return grant, protocol.EncodeReplies([]protocol.Reply{said}), err

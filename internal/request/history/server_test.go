@@ -2,13 +2,16 @@ package history
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/lease/handover"
 )
 
 // These have each field of version 1. Releases work side by side, so a field keeps its name until the version is raised.
@@ -93,4 +96,40 @@ func FuzzApply(f *testing.F) {
 			}
 		}
 	})
+}
+
+// A page costs no write. A lease that lasts, that has a session or that is open at a shutdown is written, and so is a ban.
+func TestBriefLeasesAreNotWritten(t *testing.T) {
+	log := &handover.Log{}
+	store, err := lease.NewMemory(lease.Config{Log: log})
+	testenv.Check(t, err)
+	store.Set(lease.Candidate{Key: "a", Healthy: true, MaxLeases: 10})
+	s := NewServer(store, nil)
+	acquire := func(session string) string {
+		grant, _, err := s.Acquire(t.Context(), "", []byte(`{"Version":1,"Events":[{"Visit":"v","Keys":{}}]}`), lease.Request{Session: session})
+		testenv.Check(t, err)
+		return grant.Leases[0].ID
+	}
+	expect := func(when string, want ...string) {
+		t.Helper()
+		var got []string
+		testenv.Check(t, log.Load(func(r lease.Record) error {
+			if r.Session == "" {
+				got = append(got, cmp.Or(r.Lease, r.Target))
+			}
+			return nil
+		}))
+		if !slices.Equal(slices.Sorted(slices.Values(got)), slices.Sorted(slices.Values(want))) {
+			t.Errorf("%s the log has %q, want %q", when, got, want)
+		}
+	}
+	page, banned, tunnel, open := acquire(""), acquire(""), acquire(""), acquire("")
+	testenv.Check(t, errors.Join(store.Report(t.Context(), page, lease.Report{Outcome: lease.OK}), store.Release(t.Context(), page)))
+	expect("after a page")
+	session := acquire("s")
+	_, err = store.Renew(t.Context(), tunnel, 0)
+	testenv.Check(t, errors.Join(err, store.Report(t.Context(), banned, lease.Report{Outcome: lease.Banned, Target: "shop"}), store.Release(t.Context(), banned)))
+	expect("after a renewal and a ban", session, tunnel, "shop")
+	store.Stop()
+	expect("after a shutdown", session, tunnel, "shop", open)
 }

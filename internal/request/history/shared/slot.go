@@ -37,3 +37,14 @@ func (s *Slot) Batched(ctx context.Context) context.Context {
 
 // IsBatched reports whether ctx comes from Batched.
 func (s *Slot) IsBatched(ctx context.Context) bool { return ctx.Value(batchKey{s}) != nil }
+
+type briefKey struct{ slot *Slot }
+
+// Brief returns a context whose grant is for one page or tunnel of another process. The lease is transient until it is renewed or the
+// store stops, so that most pages cost no write.
+func (s *Slot) Brief(ctx context.Context) context.Context {
+	return context.WithValue(ctx, briefKey{s}, true)
+}
+
+// IsBrief reports whether ctx comes from Brief.
+func (s *Slot) IsBrief(ctx context.Context) bool { return ctx.Value(briefKey{s}) != nil }
