@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"bufio"
 	"fmt"
 	"math/rand/v2"
 	"time"
@@ -97,3 +98,15 @@ func (m *Memory) Overlooked() error {
 	}
 	return nil
 }
+
+// MaxLogged is how many ended leases the log has at most.
+const MaxLogged = maxLogged
+
+// IDOfSlot returns an ID of a lease.
+func IDOfSlot(number int) string {
+	return (&leaseTable{entropy: bufio.NewReader(zeros{})}).newID(number)
+}
+
+type zeros struct{}
+
+func (zeros) Read(b []byte) (int, error) { clear(b); return len(b), nil }

@@ -20,7 +20,10 @@ type leaseTable struct {
 	blocks    []*[slotsPerBlock]slot // nil where none was needed yet
 	free      *slot                  // list of unused slots, linked by after
 	ended     slotList               // the ended leases that the log has
-	transient slotList               // the other ended ones
+	unlogged  slotList               // those that it had no more room for
+	transient slotList               // those that it never had
+	surplus   slotList               // restored ones that are expired or too many; each keeps its slot until its record is deleted
+	purged    time.Time              // when the last of those were deleted
 	spare     []*held                // for reuse
 	entropy   *bufio.Reader          // random bytes
 	random    [16]byte               // buffer of newID
@@ -57,6 +60,11 @@ const (
 	slotsPerBlock = 1 << 10
 	maxSpare      = 1 << 10
 	maxTransient  = min(1<<18, tables.MaxEntries) // ended ones; no disk limits their rate
+	maxLogged     = min(1<<15, tables.MaxEntries) // ended ones in the log, which a successor must load
+
+	// The deletions of a restored surplus come in portions, because they wait in memory until they are written.
+	purgePortion  = 1 << 13
+	purgeInterval = 250 * time.Millisecond
 
 	letters       = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567" // five bits each
 	numberLetters = 6
@@ -152,41 +160,72 @@ func (s *leaseTable) end(h *held, forget time.Time) {
 		s.spare = append(s.spare, h)
 	}
 	t.open = nil
-	s.keep(t, forget)
-}
-
-// keep appends a slot to the list of ended leases.
-func (s *leaseTable) keep(t *slot, forget time.Time) {
 	t.forget = forget
-	list := &s.ended
 	if t.transient {
-		list = &s.transient
-	}
-	list.len++
-	if list.first == nil {
-		list.first = t
+		s.transient.push(t)
 	} else {
-		list.last.after = t
+		s.ended.push(t)
 	}
-	list.last = t
 }
 
-// forget frees the slots of the ended leases whose time is over.
+// restoreEnded takes the slots of the ended leases in the log.
+func (s *leaseTable) restoreEnded(all []*slot, now time.Time) {
+	slices.SortFunc(all, func(a, b *slot) int { return a.forget.Compare(b.forget) })
+	for i, t := range all {
+		if len(all)-i > maxLogged || !t.forget.After(now) {
+			s.surplus.push(t)
+		} else {
+			s.ended.push(t)
+		}
+	}
+}
+
+// forget frees the slots of the ended leases whose time is over, and keeps the lists within their bounds.
 func (s *leaseTable) forget(now time.Time, log *logBuffer) {
-	for s.ended.isDue(now) {
+	if s.surplus.len > 0 && now.Sub(s.purged) >= purgeInterval {
+		s.purge(now, log)
+	}
+	for s.ended.isDue(now) || s.ended.len > maxLogged {
 		log.add(Record{Lease: s.ended.first.id, Gone: true})
-		s.freeFirst(&s.ended)
+		s.unlogged.push(s.ended.pop())
 	}
-	for s.transient.isDue(now) || s.transient.len > maxTransient {
-		s.freeFirst(&s.transient)
+	for _, list := range [...]*slotList{&s.unlogged, &s.transient} {
+		for list.isDue(now) || list.len > maxTransient {
+			s.freeFirst(list)
+		}
 	}
+}
+
+// purge deletes a portion of the surplus.
+func (s *leaseTable) purge(now time.Time, log *logBuffer) {
+	s.purged = now
+	for range min(s.surplus.len, purgePortion) {
+		log.add(Record{Lease: s.surplus.first.id, Gone: true})
+		s.freeFirst(&s.surplus)
+	}
+}
+
+func (l *slotList) push(t *slot) {
+	l.len++
+	if l.first == nil {
+		l.first = t
+	} else {
+		l.last.after = t
+	}
+	l.last = t
+}
+
+func (l *slotList) pop() *slot {
+	t := l.first
+	l.first, l.len = t.after, l.len-1
+	t.after = nil
+	return t
 }
 
 func (l *slotList) isDue(now time.Time) bool { return l.first != nil && !l.first.forget.After(now) }
 
 func (s *leaseTable) freeFirst(list *slotList) {
-	t := list.first
-	list.first, list.len = t.after, list.len-1
+	t := list.pop()
 	*t = slot{number: t.number, after: s.free}
 	s.free = t
 }

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Log stores the state of a [Memory] across restarts: open leases, ended leases that still accept reports, sessions and
+// Log stores the state of a [Memory] across restarts: open leases, the latest ended leases, which still accept reports, sessions and
 // cooldowns. A [Record] describes one of these, and replaces earlier records of it. Records are numbered from 1 in the order
 // of appending, and become durable in that order.
 //

@@ -9,7 +9,6 @@ import (
 
 	"github.com/proxyfleet/fleet/internal/custom/decorator"
 	"github.com/proxyfleet/fleet/lease/internal/index"
-	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
 
 // restore loads the log. The first call of advance ends what has expired in the meantime.
@@ -19,8 +18,11 @@ func (m *Memory) restore() error {
 	}
 	now := time.Now()
 	var leases, cooldowns, paces []Record // Leases refer to sessions, and cooldowns to leases.
+	ended := endedLeases{proxies: map[[3]string]*Candidate{}}
 	err := m.config.Log.Load(func(r Record) error {
 		switch {
+		case r.Lease != "" && !r.Ended.IsZero():
+			return ended.add(&m.leases, r, onThisClock(r.Ended, now, 0).Add(m.config.CooldownWindow))
 		case r.Lease != "":
 			leases = append(leases, r)
 		case r.Session != "":
@@ -38,6 +40,7 @@ func (m *Memory) restore() error {
 		return fmt.Errorf("lease: the log cannot be read: %w", err)
 	}
 	m.sessions.ready()
+	m.leases.restoreEnded(ended.slots, now)
 	if err := m.restoreLeases(leases, now); err != nil {
 		return err
 	}
@@ -59,30 +62,53 @@ func (m *Memory) expireRecords() {
 	m.advance()
 }
 
-// restoreLeases loads leases in the order in which they expire or have ended.
+// endedLeases collects ended leases while the log loads. It keeps no records, because a log of an earlier release may have millions.
+type endedLeases struct {
+	slots   []*slot
+	proxies map[[3]string]*Candidate // by key, incarnation and exit
+}
+
+func (e *endedLeases) add(table *leaseTable, r Record, forget time.Time) error {
+	name := [3]string{r.Key, r.Incarnation, r.Exit}
+	if e.proxies[name] == nil {
+		e.proxies[name] = grantedIn(r)
+	}
+	t, err := restoreSlot(table, r, e.proxies[name])
+	if err != nil {
+		return err
+	}
+	t.forget = forget
+	e.slots = append(e.slots, t)
+	return nil
+}
+
+// grantedIn returns what the record of a lease says of its proxy.
+func grantedIn(r Record) *Candidate {
+	return &Candidate{Key: r.Key, Incarnation: r.Incarnation, PresumedExit: r.Exit}
+}
+
+func restoreSlot(table *leaseTable, r Record, granted *Candidate) (*slot, error) {
+	t, ok := table.claim(r.Lease)
+	if !ok {
+		return nil, errors.New("lease: the log has a malformed lease ID, or two leases for one slot")
+	}
+	t.granted = granted
+	t.restored = true
+	t.target = targetKey(r.Target)
+	return t, nil
+}
+
+// restoreLeases loads the open leases in the order in which they expire.
 func (m *Memory) restoreLeases(records []Record, now time.Time) error {
 	for i := range records {
 		r := &records[i]
-		if r.Ended.IsZero() {
-			r.Expires = onThisClock(r.Expires, now, r.TTL)
-		} else {
-			r.Ended = onThisClock(r.Ended, now, 0)
-		}
+		r.Expires = onThisClock(r.Expires, now, r.TTL)
 	}
-	slices.SortFunc(records, func(a, b Record) int {
-		return timeline.Later(a.Expires, a.Ended).Compare(timeline.Later(b.Expires, b.Ended))
-	})
+	slices.SortFunc(records, func(a, b Record) int { return a.Expires.Compare(b.Expires) })
 	for _, r := range records {
-		t, ok := m.leases.claim(r.Lease)
-		if !ok {
-			return errors.New("lease: the log has a malformed lease ID, or two leases for one slot")
-		}
-		t.granted = &Candidate{Key: r.Key, Incarnation: r.Incarnation, PresumedExit: r.Exit}
-		t.restored = true
-		t.target = targetKey(r.Target)
-		if !r.Ended.IsZero() {
-			m.leases.keep(t, r.Ended.Add(m.config.CooldownWindow))
-			continue
+		t, err := restoreSlot(&m.leases, r, grantedIn(r))
+		if err != nil {
+			return err
 		}
 		h := m.leases.hold(t, m.members.ensure(r.Key))
 		h.ttl, h.expires = r.TTL, r.Expires

@@ -29,6 +29,7 @@ import (
 	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/internal/groupcommit"
+	"github.com/proxyfleet/fleet/lease/internal/record"
 )
 
 // ErrFenced means that another process has taken the log over, because this one had offered it or not written for a term.
@@ -91,9 +92,14 @@ func start(ctx context.Context, w *writer) *Log {
 	return l
 }
 
-// Load calls fn with the records that Open has read. Their times are translated to the clock of this process.
+// Load calls fn with the records that Open has read. Their times are translated to the clock of this process. Of a very large
+// log it omits the oldest ended leases.
 func (l *Log) Load(fn func(lease.Record) error) error {
-	for _, r := range l.writer.loaded {
+	for _, encoded := range l.writer.loaded {
+		r, err := record.Decode([]byte(encoded))
+		if err != nil {
+			return err
+		}
 		if err := fn(r); err != nil {
 			return err
 		}

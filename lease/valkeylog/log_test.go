@@ -205,3 +205,27 @@ func TestUnreadableLog(t *testing.T) {
 		}
 	}
 }
+
+// Earlier releases wrote ended leases without a bound. A successor keeps the latest, and all other records.
+func TestLargeLogIsCutDown(t *testing.T) {
+	t.Parallel()
+	engine := valkeytest.Start(t, valkeytest.Valkey)
+	url, now := engine.Released().URL(longTerm), time.Now()
+	log := open(t, url)
+	log.Append(lease.Record{Lease: "open", Expires: now}, lease.Record{Session: "s"})
+	for i := range 70_000 {
+		log.Append(lease.Record{Lease: fmt.Sprint(i), Ended: now.Add(-time.Duration(i) * time.Millisecond)})
+	}
+	write(t, log)
+	must(t, log.Close())
+	kept := map[string]bool{}
+	for _, r := range stored(t, url) {
+		kept[r.Lease+r.Session] = true
+	}
+	if len(kept) != 1<<15+2 || !kept["open"] || !kept["s"] || !kept["0"] || !kept["32767"] {
+		t.Errorf("%d records are kept, want the open lease, the session and the latest 32,768", len(kept))
+	}
+	if n := engine.Do("HLEN", "{test}:log"); n != fmt.Sprint(len(kept)+3) {
+		t.Errorf("the engine has %s fields for %d records", n, len(kept))
+	}
+}

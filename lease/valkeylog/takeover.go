@@ -5,18 +5,21 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/invalid"
 	"github.com/proxyfleet/fleet/internal/pause"
-	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/internal/engine"
 	"github.com/proxyfleet/fleet/lease/internal/record"
 )
 
 // clockPrecision is the least difference between two holders' clocks that is worth writing all records again.
 const clockPrecision = 10 * time.Millisecond
+
+// maxEnded is how many ended leases a lease store keeps in its log. Release 0.8.0 and earlier had no bound.
+const maxEnded = 1 << 15
 
 var errUnreadable = errors.New("the log cannot be read")
 
@@ -83,10 +86,10 @@ func (w *writer) tryTakeOver(ctx context.Context) error {
 	return w.flush(ctx)
 }
 
-// read returns all fields of the log.
+// read returns the fields of the log, without the surplus of ended leases.
 func (w *writer) read(ctx context.Context) (map[string]string, error) {
 	fields := map[string]string{}
-	for cursor := uint64(0); ; {
+	for cursor, cutAt := uint64(0), 2*maxEnded; ; {
 		results, err := w.run(ctx, readScript, strconv.FormatUint(cursor, 10))
 		if err != nil {
 			return nil, err
@@ -99,9 +102,32 @@ func (w *writer) read(ctx context.Context) (map[string]string, error) {
 			fields[page.Elements[i-1]] = page.Elements[i]
 		}
 		cursor = page.Cursor
+		if len(fields) >= cutAt || cursor == 0 && w.diverged {
+			w.cutEnded(fields)
+			cutAt = len(fields) + max(maxEnded, len(fields)/2)
+		}
 		if cursor == 0 {
 			return fields, nil
 		}
+	}
+}
+
+// cutEnded deletes all but the latest maxEnded ended leases.
+func (w *writer) cutEnded(fields map[string]string) {
+	type endedLease struct {
+		key string
+		at  time.Time
+	}
+	var all []endedLease
+	for key, value := range fields {
+		if r, err := record.Decode([]byte(value)); err == nil && r.Lease != "" && !r.Ended.IsZero() {
+			all = append(all, endedLease{key, r.Ended})
+		}
+	}
+	slices.SortFunc(all, func(a, b endedLease) int { return b.at.Compare(a.at) })
+	for _, l := range all[min(len(all), maxEnded):] {
+		delete(fields, l.key)
+		w.diverged = true
 	}
 }
 
@@ -126,9 +152,9 @@ func (w *writer) adopt(ctx context.Context, fields map[string]string) error {
 	return w.decode(ctx, (w.offset - time.Duration(offset)).Truncate(clockPrecision))
 }
 
-// decode prepares the records for Load, and moves their times from the predecessor's clock to this one.
+// decode checks the records for Load, and moves their times from the predecessor's clock to this one.
 func (w *writer) decode(ctx context.Context, shift time.Duration) error {
-	w.loaded = make([]lease.Record, 0, len(w.records))
+	w.loaded = make([]string, 0, len(w.records))
 	for key, value := range w.records {
 		r, err := record.Decode([]byte(value))
 		if err != nil || string(record.Key(r)) != key {
@@ -138,7 +164,7 @@ func (w *writer) decode(ctx context.Context, shift time.Duration) error {
 			record.Shift(&r, shift)
 			w.records[key], w.diverged = string(record.Append(nil, r)), true
 		}
-		w.loaded = append(w.loaded, r)
+		w.loaded = append(w.loaded, w.records[key])
 		if len(w.loaded)%maxBatch == 0 { // a large log may take longer than a term
 			if _, err := w.run(ctx, renewScript); err != nil {
 				return err

@@ -26,7 +26,7 @@ type writer struct {
 	session
 	logger *slog.Logger
 
-	loaded  []lease.Record    // what the log held at the takeover
+	loaded  []string          // the encoded records at the takeover
 	records map[string]string // the copy: encoded records by key
 	offset  time.Duration     // this clock minus the engine's
 
