@@ -25,7 +25,7 @@ type leaderStore interface {
 }
 
 // gatewayStore is the lease store of the built-in gateway in a process that leads only at times. While the process leads, it calls
-// the service directly. Otherwise it calls the API of the process, which forwards to the leader.
+// the service directly. Otherwise it calls the API of the leader, or that of the process while no leader is known.
 type gatewayStore struct {
 	api   *client.Client
 	local atomic.Pointer[leaderStore] // nil unless the process leads

@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/command/internal/remote"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/manifest"
@@ -72,4 +74,28 @@ func TestBuiltInGatewayCallsTheAPIOnlyBetweenTerms(t *testing.T) {
 		end()
 		testenv.Check(t, <-r.ended)
 	})
+}
+
+// The follower does not serve its own API here, so a call through that would hang.
+func TestGatewayOfAFollowerCallsTheLeaderDirectly(t *testing.T) {
+	var calls atomic.Int32
+	leader := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if calls.Add(1) == 1 {
+			panic(http.ErrAbortHandler)
+		}
+		if r.Header.Get("Proxyfleet-Forwarded") != `"test"` || r.Header.Get("Proxyfleet-Peer") != "replica" {
+			t.Errorf("the leader gets the headers %v", r.Header)
+		}
+		_, _ = w.Write([]byte("{}"))
+	}))
+	defer leader.Close()
+	r := newReplicaWith(t, newOptions(t), access{}.withOwnToken(), &manifest.Configuration{}, nil)
+	r.elector.other = leader.Listener.Addr().String()
+	ctx, cancel := context.WithTimeout(t.Context(), poll.Patience)
+	defer cancel()
+	if _, err := r.gatewayStore.Signs(ctx); !errors.Is(err, lease.ErrNotReady) {
+		t.Errorf("a call that the leader does not answer returns %v, want %v", err, lease.ErrNotReady)
+	}
+	_, err := r.gatewayStore.Signs(ctx)
+	testenv.Check(t, err)
 }

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 
 	"github.com/proxyfleet/fleet/command/internal/clustermode"
+	"github.com/proxyfleet/fleet/command/internal/remote"
 	"github.com/proxyfleet/fleet/discovery"
 	"github.com/proxyfleet/fleet/internal/invalid"
 	"github.com/proxyfleet/fleet/manifest"
@@ -93,7 +94,11 @@ func (r *replica) join(ctx context.Context) (err error) {
 	r.peers = r.apiServer.Peers()
 	api.Leader, api.Transport = r.leaderURL, r.peers
 	r.follower, err = discovery.New(api)
+	if err != nil {
+		return err
+	}
 	r.setHandler(r.follower)
+	r.gatewayStore.api, err = remote.Leases(r.apiServer.URL(), r.follower.(http.RoundTripper), r.access.tokens)
 	return errors.Join(err, r.metrics.ReadElection(r.leaderless))
 }
 

@@ -151,7 +151,8 @@ func newReplicaWith(t *testing.T, o runOptions, a access, configuration *manifes
 	}
 	t.Cleanup(func() { _ = p.discard() })
 	p.options.program = Program{Providers: types,
-		Cluster: fakeMode{cluster: clustermode.Cluster{Fleet: "test", Store: r.store, Elector: r.elector, Checks: r.checks, Handover: forbiddenHandover{}}}}
+		Cluster: fakeMode{cluster: clustermode.Cluster{Fleet: "test", Store: r.store, Elector: r.elector, Checks: r.checks, Handover: forbiddenHandover{},
+			Peers: peer("replica")}}}
 	r.replica = &replica{process: p}
 	if err := r.join(t.Context()); err != nil {
 		t.Fatal(err)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -84,6 +85,7 @@ type Elector struct {
 	failures  *failureLog
 	key       *ed25519.PrivateKey // signs credentials
 	published time.Time           // when the key was last written to the Lease
+	signed    atomic.Pointer[signedRenewal]
 
 	mu      sync.Mutex
 	ended   <-chan struct{} // closed when the last term has ended; nil before the first

@@ -52,9 +52,18 @@ func (e *Elector) Credential() string {
 		return ""
 	}
 	renewal := seen.Spec.RenewTime.UTC().Format(time.RFC3339)
-	signature := ed25519.Sign(*e.key, []byte(seen.holder()+" "+renewal))
-	return e.publicKey() + " " + renewal + " " + base64.RawURLEncoding.EncodeToString(signature)
+	subject := seen.holder() + " " + renewal
+	if last := e.signed.Load(); last != nil && last.subject == subject {
+		return last.credential
+	}
+	signature := ed25519.Sign(*e.key, []byte(subject))
+	credential := e.publicKey() + " " + renewal + " " + base64.RawURLEncoding.EncodeToString(signature)
+	e.signed.Store(&signedRenewal{subject, credential})
+	return credential
 }
+
+// signedRenewal saves the signature for each forwarded request.
+type signedRenewal struct{ subject, credential string }
 
 // Verify reports whether another replica made the credential for this one, and it has not expired. The leader learns of a new
 // replica within RetryPeriod.

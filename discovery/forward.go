@@ -16,6 +16,7 @@ import (
 
 	"go.opentelemetry.io/otel/propagation"
 
+	"github.com/proxyfleet/fleet/auth"
 	"github.com/proxyfleet/fleet/discovery/internal/wire"
 )
 
@@ -31,6 +32,8 @@ const (
 	// peerHeader holds the credential of the replica that forwards a request.
 	peerHeader = "Proxyfleet-Peer"
 )
+
+var errUnanswered = errors.New("the leader has not answered, and may have executed the request")
 
 // Peers authenticates the replicas of a fleet to their leader. Its methods are called concurrently, for each request, and must
 // not block.
@@ -117,7 +120,7 @@ func (a *api) forward(w http.ResponseWriter, r *http.Request, timeout time.Durat
 		return errEnding
 	}
 	a.Logger.DebugContext(ctx, "the leader has not answered", "leader", leader.Host, "route", routeName(r.Pattern), "err", err)
-	return noLeader(w, errors.New("the leader has not answered, and may have executed the request"))
+	return noLeader(w, errUnanswered)
 }
 
 // leaderFor returns the URL to which r is forwarded.
@@ -151,6 +154,15 @@ func waitOf(body []byte) time.Duration {
 	return time.Duration(min(max(asked.WaitSeconds, 0), maxWait)) * time.Second
 }
 
+// markForwarded adds the headers by which the leader knows this replica, and the client that it has authenticated.
+func (a *api) markForwarded(h http.Header, c auth.Client) {
+	h.Set(forwardedHeader, a.fleetHeader())
+	h.Set(clientHeader, encodeClient(c))
+	if a.Peers != nil {
+		h.Set(peerHeader, a.Peers.Credential())
+	}
+}
+
 // relay sends a request to the leader and copies the answer. It keeps Host, and Authorization for a leader that does not know
 // this replica. If it returns an error, nothing was written.
 func (a *api) relay(w http.ResponseWriter, r *http.Request, leader *url.URL, body []byte) error {
@@ -164,11 +176,7 @@ func (a *api) relay(w http.ResponseWriter, r *http.Request, leader *url.URL, bod
 			p.Out.Host, p.Out.URL.RawQuery = p.In.Host, p.In.URL.RawQuery
 			p.Out.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(body)), nil }
 			p.Out.Header.Del("Expect")
-			p.Out.Header.Set(forwardedHeader, a.fleetHeader())
-			p.Out.Header.Set(clientHeader, encodeClient(clientOf(r)))
-			if a.Peers != nil {
-				p.Out.Header.Set(peerHeader, a.Peers.Credential())
-			}
+			a.markForwarded(p.Out.Header, clientOf(r))
 			propagation.TraceContext{}.Inject(p.Out.Context(), propagation.HeaderCarrier(p.Out.Header))
 		},
 		ModifyResponse: func(answer *http.Response) error {

@@ -63,7 +63,11 @@ func New(c Config) (http.Handler, error) {
 		a.mux.HandleFunc(rt.pattern, a.handlerFor(rt))
 	}
 	// The outermost layer comes first.
-	return a.traced(a.recovered(a.logged(bounded(gate.guarded(a.admitted(a.audited(a.routed))))))), nil
+	h := a.traced(a.recovered(a.logged(bounded(gate.guarded(a.admitted(a.audited(a.routed)))))))
+	if a.Leader != nil {
+		return follower{h, a, gate}, nil
+	}
+	return h, nil
 }
 
 // endpoint serves one route. It answers, or returns an error and has written nothing.
