@@ -35,7 +35,7 @@ func indexUnadopted(item any) ([]string, error) {
 
 // indexed returns the objects that an index of the cache has for an owner.
 func (s *Store) indexed(index, namespace, source string) (all []*object) {
-	items, _ := s.objects.informer.GetIndexer().ByIndex(index, namespace+"/"+source) // the index exists
+	items, _ := s.objects.cache.ByIndex(index, namespace+"/"+source) // the index exists
 	for _, item := range items {
 		all = append(all, item.(*object))
 	}

@@ -308,7 +308,7 @@ func TestSecrets(t *testing.T) {
 	if seen := o.take(); seen[key("bystander")] > 0 {
 		t.Errorf("a rotation woke %v", seen)
 	}
-	if text := fmt.Sprintf("%+v", s.secrets[1].informer.GetStore().List()); strings.Contains(text, "hunter") {
+	if text := fmt.Sprintf("%+v", s.secrets[1].cache.List()); strings.Contains(text, "hunter") {
 		t.Error("a password prints")
 	}
 	want := map[proxy.Key]bool{{Name: proxy.CloudInitLabel + "=true"}: true, {Name: proxy.CredentialsLabel + "=true"}: true}

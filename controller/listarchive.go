@@ -68,7 +68,7 @@ func (a listArchive) Save(ctx context.Context, k proxy.Key, data []byte) error {
 	}
 	return a.secret.edit(ctx, func(all map[string][]byte) error {
 		wanted, size := map[string]bool{}, 0
-		for _, item := range a.source.informer.GetStore().List() {
+		for _, item := range a.source.cache.List() {
 			w := item.(*wire)
 			wanted[archiveKey(w)] = w.key() != k || data != nil
 			if w.key() == k {

@@ -4,9 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"sync"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -28,11 +30,17 @@ type owners struct {
 	want           func() // closes wanted
 
 	mu      sync.Mutex
-	written map[proxy.Key]*wire // until the cache has caught up
+	written map[proxy.Key]writtenOwner // until the cache has caught up
+}
+
+// writtenOwner is the answer to a write.
+type writtenOwner struct {
+	*wire
+	at time.Time
 }
 
 func newOwners(cfg Config, client *http.Client, kind, resource string) (_ *owners, err error) {
-	o := &owners{kind: kind, resource: resource, cfg: cfg, wanted: make(chan struct{}), written: map[proxy.Key]*wire{}}
+	o := &owners{kind: kind, resource: resource, cfg: cfg, wanted: make(chan struct{}), written: map[proxy.Key]writtenOwner{}}
 	o.want = sync.OnceFunc(func() { close(o.wanted) })
 	gv := v1alpha1.GroupVersion()
 	o.client, err = restClient(cfg.REST, client, gv, func(s *runtime.Scheme) error {
@@ -44,16 +52,23 @@ func newOwners(cfg Config, client *http.Client, kind, resource string) (_ *owner
 	return o, err
 }
 
-func (o *owners) follow(failures *failureLog) (err error) {
-	o.source, err = newSource(sourceConfig{what: o.kind + "s", client: o.client, resource: o.resource, namespace: o.cfg.Namespace,
-		example: &wire{}, timeout: o.cfg.Timeout, failures: failures})
-	return err
+func (o *owners) follow(failures *failureLog) {
+	o.source = newSource(sourceConfig{what: o.kind + "s", client: o.client, resource: o.resource, namespace: o.cfg.Namespace,
+		example: &wire{}, keep: func(item runtime.Object) any { return item }, timeout: o.cfg.Timeout, failures: failures,
+		changed: func(string, any) {}, replaced: o.forget})
+}
+
+// forget drops the writes from before a list, as [recent.forget] does.
+func (o *owners) forget(listed time.Time) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	maps.DeleteFunc(o.written, func(_ proxy.Key, w writtenOwner) bool { return w.at.Before(listed) })
 }
 
 func (o *owners) run(ctx context.Context) {
 	select {
 	case <-o.wanted:
-		o.source.informer.RunWithContext(ctx)
+		o.source.run(ctx)
 	case <-ctx.Done():
 	}
 }
@@ -67,7 +82,7 @@ func (o *owners) object(k proxy.Key) (*wire, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	w := o.cached(k)
-	if written := o.written[k]; w != nil && written != nil && !reached(w.ResourceVersion, written.ResourceVersion) {
+	if written := o.written[k].wire; w != nil && written != nil && !reached(w.ResourceVersion, written.ResourceVersion) {
 		w = written
 	} else {
 		delete(o.written, k)
@@ -80,7 +95,7 @@ func (o *owners) object(k proxy.Key) (*wire, error) {
 
 // cached returns an owner as the cache has it, or nil.
 func (o *owners) cached(k proxy.Key) *wire {
-	item, _, _ := o.source.informer.GetStore().GetByKey(k.String()) // a cache never fails
+	item, _, _ := o.source.cache.GetByKey(k.String()) // a cache never fails
 	w, _ := item.(*wire)
 	return w
 }

@@ -73,7 +73,7 @@ func scaleSelector(name string) string { return pool.Annotation + "=" + name }
 
 // List omits the objects that cannot be decoded, which the schema refuses.
 func (ps *pools) List(ctx context.Context) (all []*pool.Pool, _ error) {
-	for _, item := range ps.source.informer.GetStore().List() {
+	for _, item := range ps.source.cache.List() {
 		if p, err := ps.Get(ctx, item.(*wire).key()); err == nil {
 			all = append(all, p)
 		}

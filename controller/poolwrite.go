@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
+	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -38,8 +39,8 @@ func (ps *pools) UpdateStatus(ctx context.Context, p *pool.Pool) error {
 	ps.emit(w, poolEvents(old, p.Status))
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
-	if last := ps.written[p.Key]; last == nil || !reached(last.ResourceVersion, w.ResourceVersion) {
-		ps.written[p.Key] = w
+	if last := ps.written[p.Key].wire; last == nil || !reached(last.ResourceVersion, w.ResourceVersion) {
+		ps.written[p.Key] = writtenOwner{w, time.Now()}
 	}
 	return nil
 }

@@ -42,7 +42,7 @@ func (ps proxySources) List(ctx context.Context) (map[proxy.Key]listsource.Spec,
 		}
 	}
 	specs := map[proxy.Key]listsource.Spec{}
-	for _, item := range ps.source.informer.GetStore().List() {
+	for _, item := range ps.source.cache.List() {
 		if w := item.(*wire); !ps.foreign(w) && w.DeletionTimestamp == nil {
 			specs[w.key()] = decodeSource(w)
 		}

@@ -1,7 +1,9 @@
 package controller
 
 import (
+	"maps"
 	"sync"
+	"time"
 
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/resourceversion"
@@ -22,6 +24,7 @@ type recent struct {
 // answer is what is known of a key from a version on.
 type answer struct {
 	version string
+	noted   time.Time
 	uid     types.UID
 	object  *object // nil: the object of that UID is gone
 }
@@ -44,8 +47,16 @@ func (r *recent) remember(k proxy.Key, a answer) {
 	if old, ok := r.answers[k]; ok && reached(old.version, a.version) && old.version != a.version {
 		return // answers to concurrent requests may come in any order
 	}
+	a.noted = time.Now()
 	r.answers[k] = a
 	r.getLocked(k)
+}
+
+// forget drops the answers from before a list that the cache now has. After a restore of etcd it might never reach their versions.
+func (r *recent) forget(listed time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	maps.DeleteFunc(r.answers, func(_ proxy.Key, a answer) bool { return a.noted.Before(listed) })
 }
 
 // get returns the newest known state of a key, nil when there is no object.

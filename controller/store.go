@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
@@ -62,9 +63,7 @@ func New(cfg Config) (*Store, error) {
 	}
 	s.events, s.derived = newEvents(), newFailureLog(s.cfg.Logger, "labels, conditions and owners of Proxies")
 	s.pools.events, s.lists.events = s.events, s.events
-	if err := s.follow(); err != nil {
-		return nil, fmt.Errorf("controller: %w", err)
-	}
+	s.follow()
 	return s, nil
 }
 
@@ -88,40 +87,23 @@ func (s *Store) connect() error {
 }
 
 // follow creates the caches and connects them to the watchers.
-func (s *Store) follow() error {
-	var err error
-	c := sourceConfig{what: "Proxies", client: s.proxies, resource: "proxies", namespace: s.cfg.Namespace, example: &wire{}, keep: keepObject,
+func (s *Store) follow() {
+	failures := newFailureLog(s.cfg.Logger, "Proxies and Secrets")
+	s.objects = newSource(sourceConfig{what: "Proxies", client: s.proxies, resource: "proxies", namespace: s.cfg.Namespace, example: &wire{}, keep: keepObject,
 		indexers: cache.Indexers{bySecret: func(item any) ([]string, error) { return item.(*object).secrets(), nil },
 			byOwner: indexByOwner, unadopted: indexUnadopted},
-		timeout: s.cfg.Timeout, failures: newFailureLog(s.cfg.Logger, "Proxies and Secrets")}
-	if s.objects, err = newSource(c); err != nil {
-		return err
-	}
-	s.recent = newRecent(s.objects.informer.GetIndexer())
-	if _, err := s.objects.informer.AddEventHandler(changed(s.proxyChanged)); err != nil {
-		return err
-	}
-	c.client, c.resource, c.example, c.keep, c.indexers = s.core, "secrets", &corev1.Secret{}, seal, nil
+		timeout: s.cfg.Timeout, failures: failures, changed: s.proxyChanged, replaced: func(began time.Time) { s.recent.forget(began) }})
+	s.recent = newRecent(s.objects.cache)
 	for _, label := range []string{proxy.CloudInitLabel, proxy.CredentialsLabel} {
-		c.label, c.what = label, "Secrets labelled "+label
-		source, err := newSource(c)
-		if err != nil {
-			return err
-		}
-		if _, err := source.informer.AddEventHandler(changed(s.secretChanged)); err != nil {
-			return err
-		}
-		s.secrets = append(s.secrets, source)
+		s.secrets = append(s.secrets, newSource(sourceConfig{what: "Secrets labelled " + label, client: s.core, resource: "secrets",
+			namespace: s.cfg.Namespace, label: label, example: &corev1.Secret{}, keep: seal, timeout: s.cfg.Timeout, failures: failures,
+			changed: s.secretChanged, replaced: func(time.Time) {}}))
 	}
-	return errors.Join(s.pools.follow(c.failures), s.lists.follow(c.failures))
+	s.pools.follow(failures)
+	s.lists.follow(failures)
 }
 
-func keepObject(item any) (any, error) {
-	if w, ok := item.(*wire); ok {
-		return decodeObject(w), nil
-	}
-	return item, nil // already decoded, or a tombstone
-}
+func keepObject(item runtime.Object) any { return decodeObject(item.(*wire)) }
 
 // sources are all caches.
 func (s *Store) sources() []*source { return append([]*source{s.objects}, s.secrets...) }
@@ -144,7 +126,7 @@ func (s *Store) Run(ctx context.Context) error {
 	group.Go(func() { s.pools.run(ctx) })
 	group.Go(func() { s.lists.run(ctx) })
 	for _, source := range s.sources() {
-		group.Go(func() { source.informer.RunWithContext(ctx) })
+		group.Go(func() { source.run(ctx) })
 	}
 	<-ctx.Done()
 	return nil
@@ -297,7 +279,7 @@ func (s *Store) list(ctx context.Context) (all []*object, version string, err er
 
 // noteAll ensures that later reads are no older than a list of all objects.
 func (s *Store) noteAll(all []*object, version string) {
-	if !s.objects.informer.HasSynced() {
+	if !s.objects.filled() {
 		return // there are no reads yet
 	}
 	listed := make(map[proxy.Key]bool, len(all))

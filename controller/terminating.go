@@ -8,7 +8,7 @@ import "github.com/proxyfleet/fleet/proxy"
 
 // cacheVersion returns the version up to which the cache has seen all changes.
 func (s *Store) cacheVersion() string {
-	return s.objects.informer.GetIndexer().LastStoreSyncResourceVersion()
+	return s.objects.cache.LastStoreSyncResourceVersion()
 }
 
 // markTerminating marks the objects of a terminating namespace. The version is from before the refused request, which excludes

@@ -57,7 +57,7 @@ func (s *Store) warnOtherFleet(o *object) {
 
 // secretChanged notifies the watchers of the proxies that refer to a changed Secret.
 func (s *Store) secretChanged(key string, _ any) {
-	items, err := s.objects.informer.GetIndexer().ByIndex(bySecret, key)
+	items, err := s.objects.cache.ByIndex(bySecret, key)
 	if err != nil {
 		s.cfg.Logger.Error("proxies of a changed Secret not found", "secret", key, "err", err)
 		return
