@@ -13,6 +13,7 @@ const maxHandover = 900 << 10
 // receiveLeases returns the log for a new term: that of the replica's last term if no other replica has led since, and otherwise
 // what the last leader has handed over. It has the cooldowns of both, because a site's ban does not depend on the leader.
 func (r *replica) receiveLeases(ctx context.Context) *handover.Log {
+	resumes := r.cluster.Elector.Resumes() // another term may begin during the handover
 	log, received := r.takeHandover(ctx)
 	own, err := handover.Parse(r.kept)
 	r.kept = nil
@@ -20,7 +21,7 @@ func (r *replica) receiveLeases(ctx context.Context) *handover.Log {
 	case err != nil:
 		r.log.Error("the leases of this replica's last term cannot be read", "err", err)
 		return log
-	case r.cluster.Elector.Resumes():
+	case resumes:
 		r.log.Info("kept the leases and cooldowns of this replica's last term")
 		own.AddCooldowns(log)
 		return own

@@ -10,6 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/pause"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease/handover"
 	"github.com/proxyfleet/fleet/manifest"
 	"github.com/proxyfleet/fleet/proxy"
@@ -211,6 +213,70 @@ func TestLogThatCannotBeOfferedIsClosedWithTheTerm(t *testing.T) {
 		log.open, r.engine = func() LeaseLog { return log }, &engine{standby: log}
 		if r.loseLease(forward); !log.closed.Load() {
 			t.Error("the log is kept from a successor")
+		}
+	})
+}
+
+// slowHandover is that of a replica whose API server has fallen silent.
+type slowHandover struct{ forbiddenHandover }
+
+func (slowHandover) Take(ctx context.Context) ([]byte, error) {
+	pause.For(ctx, 10*time.Second)
+	return nil, context.DeadlineExceeded
+}
+
+// A successor whose term ends before its service has started goes on starting, and dismisses its predecessor only then.
+func TestSomeReplicaServesIfATermEndsEarly(t *testing.T) {
+	forward := forwardProxy(t)
+	synctest.Test(t, func(t *testing.T) {
+		earlier, later := newReplica(t, &manifest.Configuration{}, nil), newReplica(t, &manifest.Configuration{}, nil)
+		earlier.loseLease(forward)
+		later.store.Memory, later.cluster.Handover = earlier.store.Memory, slowHandover{}
+		later.peers, later.elector.predecessor = &directTo{testReplica: earlier}, "earlier.test:8090"
+		later.elector.cutOff.Store(true)
+		defer inBackground(t.Context(), func(ctx context.Context) { _ = later.campaign(ctx) })()
+		later.elector.elect <- struct{}{}
+		time.Sleep(time.Second)
+		later.elector.lose <- struct{}{}
+		earlier.expect("while the successor starts", "POST /v1/leases", http.StatusCreated)
+
+		time.Sleep(10 * time.Second)
+		later.expect("after its start", "POST /v1/leases", http.StatusCreated)
+		earlier.expect("after the start of the successor", "POST /v1/leases", http.StatusServiceUnavailable)
+		if later.reconciles("added") {
+			t.Error("a record is changed without a term")
+		}
+		later.elector.resumes.Store(true)
+		later.elector.elect <- struct{}{}
+		if !later.reconciles("other") {
+			t.Error("no record is changed in the next term")
+		}
+	})
+}
+
+// reconciles adds a record, and reports whether it has a status a minute later.
+func (r *testReplica) reconciles(name string) bool {
+	k := proxy.Key{Namespace: "default", Name: name}
+	_, err := r.store.Put(r.t.Context(), k, proxy.Declaration{Spec: proxy.Spec{Provider: "none"}}, "test")
+	testenv.Check(r.t, err)
+	time.Sleep(time.Minute)
+	p, err := r.store.Get(r.t.Context(), k)
+	testenv.Check(r.t, err)
+	return p.Status.Phase != ""
+}
+
+func TestLogThatOpensAfterTheTermIsOffered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, log := newReplica(t, &manifest.Configuration{}, nil), &memoryLog{}
+		log.open, r.engine = func() LeaseLog { time.Sleep(time.Minute); return offeredLog{log} }, &engine{standby: log}
+		r.elector.cutOff.Store(true)
+		defer inBackground(t.Context(), func(ctx context.Context) { _ = r.campaign(ctx) })()
+		r.elector.elect <- struct{}{}
+		r.elector.lose <- struct{}{}
+		time.Sleep(time.Minute)
+		r.expect("without a term", "GET /v1/signs", http.StatusOK)
+		if n := log.offers.Load(); n != 1 {
+			t.Errorf("the log has %d offers, want 1", n)
 		}
 	})
 }

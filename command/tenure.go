@@ -20,8 +20,8 @@ const (
 	readyPoll = 200 * time.Millisecond
 )
 
-// tenure is the life of a leader's service: from its election until it shuts down or learns of a successor. Between two terms the
-// service is paused, and only probes and leases.
+// tenure is the life of a leader's service: from its election until it shuts down or learns of a successor. Outside a term the
+// service is paused: it starts, probes and leases, but changes nothing.
 type tenure struct {
 	replica *replica
 	term    atomic.Pointer[context.Context] // the last one
@@ -29,17 +29,18 @@ type tenure struct {
 	done    chan struct{} // closed when the service has stopped
 	err     error         // set before done is closed
 	ending  chan struct{} // closed to end the requests that wait for the service
-	unpause func()
 
+	opened    chan struct{} // closed when service, log and unpause are set
 	service   *service.Service
 	log       lease.Log
-	published atomic.Bool // set after service and log
+	unpause   func() // nil unless the service is paused
+	published atomic.Bool
 }
 
 // beginTenure starts a service in the first term of a leader.
 func beginTenure(term context.Context, r *replica) *tenure {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(term))
-	t := &tenure{replica: r, cancel: cancel, done: make(chan struct{}), ending: make(chan struct{})}
+	t := &tenure{replica: r, cancel: cancel, done: make(chan struct{}), ending: make(chan struct{}), opened: make(chan struct{})}
 	t.term.Store(&term)
 	go func() {
 		defer close(t.done)
@@ -48,35 +49,62 @@ func beginTenure(term context.Context, r *replica) *tenure {
 	return t
 }
 
-// canPause reports whether the service grants leases, from a log that it would not keep from a successor.
+// canPause reports whether the service has no log that it would keep from a successor.
 func (t *tenure) canPause() bool {
-	if !t.published.Load() {
-		return false
+	if !closed(t.opened) {
+		return true // offerLog decides
 	}
 	_, offers := t.log.(offerer)
 	return offers || t.replica.engine == nil
 }
 
-// pause stops all changes of proxies, and leaves the lease log to whichever replica is elected.
-func (t *tenure) pause(context.Context) error {
-	withdraw := func() {}
-	if log, ok := t.log.(offerer); ok {
-		withdraw = log.Offer()
+// awaitService reports whether the service exists before ctx ends.
+func (t *tenure) awaitService(ctx context.Context) bool {
+	select {
+	case <-t.opened:
+	case <-ctx.Done():
 	}
-	resume := t.service.Pause()
-	t.unpause = func() {
-		withdraw()
-		resume()
+	return ctx.Err() == nil
+}
+
+// work lets the service change proxies, and does the chores until the term ends.
+func (t *tenure) work(term context.Context) {
+	defer inBackground(term, t.replica.doChores)()
+	if t.awaitService(term) {
+		t.unpause()
+		t.unpause = nil
+	}
+	<-term.Done()
+}
+
+// pause stops all changes of proxies, after work has returned.
+func (t *tenure) pause(context.Context) error {
+	if closed(t.opened) && t.unpause == nil {
+		t.unpause = t.service.Pause()
 	}
 	return nil
 }
 
-// resume ends a pause for another term.
+// offerLog leaves the lease log to whichever replica is elected, until ctx ends. It ends the tenure if the log does not allow that.
+func (t *tenure) offerLog(ctx context.Context) {
+	if !t.awaitService(ctx) {
+		return
+	}
+	if log, ok := t.log.(offerer); ok {
+		defer log.Offer()()
+		<-ctx.Done()
+	} else if !t.canPause() {
+		t.cancel()
+	}
+}
+
+// resume continues the tenure in another term.
 func (t *tenure) resume(term context.Context) {
 	t.term.Store(&term)
-	t.unpause()
-	t.replica.log.Info("kept the leases and cooldowns of this replica's last term")
-	t.replica.log.Info("leases are granted")
+	if t.published.Load() {
+		t.replica.log.Info("kept the leases and cooldowns of this replica's last term")
+		t.replica.log.Info("leases are granted")
+	}
 }
 
 // holdLog gets the lease log and runs the service, until ctx ends or the log is lost.
@@ -104,6 +132,8 @@ func (t *tenure) runOver(ctx context.Context, log lease.Log) (err error) {
 	if t.service, err = service.New(c); err != nil {
 		return err
 	}
+	t.unpause = t.service.Pause()
+	close(t.opened)
 	defer func() { t.replica.configuration = t.service.Configuration() }() // the next service begins with the latest targets
 	return runWithShutdownTimeout(ctx, t.replica.options.shutdownTimeout, t.run)
 }
@@ -150,6 +180,7 @@ func (t *tenure) publish(ctx context.Context) {
 	r.gatewayStore.lead(t.service)
 	defer r.gatewayStore.follow()
 	r.log.Info("leases are granted")
+	defer inBackground(ctx, r.tellPredecessor)() // only now, because that one serves until then
 	select {
 	case <-r.ending:
 	case <-ctx.Done():

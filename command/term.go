@@ -36,7 +36,8 @@ func (r *replica) elect(ctx context.Context) error {
 	return errors.Join(err, ts.failure, ts.endTenure())
 }
 
-// lead runs one term, until ctx ends or the service stops. The service outlasts the term, paused, if no successor is known.
+// lead runs one term, until ctx ends or the service stops. The service outlasts the term, paused, if no successor is known, even
+// if it is still starting.
 func (ts *terms) lead(ctx context.Context) error {
 	r := ts.replica
 	if ts.endGap(); !r.cluster.Elector.Resumes() {
@@ -51,13 +52,13 @@ func (ts *terms) lead(ctx context.Context) error {
 	default:
 		ts.tenure.resume(ctx)
 	}
-	stopChores := inBackground(ctx, r.doChores)
-	defer stopChores()
+	stopWork := inBackground(ctx, ts.tenure.work)
+	defer stopWork()
 	select {
 	case <-ts.tenure.done:
 	case <-ctx.Done():
 		if !closed(r.ending) && !r.succeeded() && ts.tenure.canPause() {
-			return ts.beginGap(ctx)
+			return ts.beginGap(ctx, stopWork)
 		}
 	}
 	return ts.endTenure()
@@ -65,8 +66,9 @@ func (ts *terms) lead(ctx context.Context) error {
 
 // beginGap pauses the service after a term. Changes that do not stop in time end the process, so that they never run beside
 // those of a successor.
-func (ts *terms) beginGap(term context.Context) error {
+func (ts *terms) beginGap(term context.Context, stopWork func()) error {
 	t := ts.tenure
+	stopWork()
 	if err := runWithShutdownTimeout(term, ts.replica.options.shutdownTimeout, t.pause); err != nil {
 		ts.tenure = nil // waiting for it again would delay the exit
 		t.cancel()
@@ -79,6 +81,7 @@ func (ts *terms) beginGap(term context.Context) error {
 
 // awaitSuccessor ends the tenure when the replica learns of a successor or the service stops, unless ctx ends first.
 func (ts *terms) awaitSuccessor(ctx context.Context) {
+	defer inBackground(ctx, ts.tenure.offerLog)()
 	for !ts.replica.succeeded() && !closed(ts.tenure.done) {
 		if !pause.For(ctx, successorPoll) {
 			return
@@ -106,7 +109,6 @@ func (ts *terms) endTenure() error {
 // doChores does the work of a term that is not the service's, until ctx ends.
 func (r *replica) doChores(ctx context.Context) {
 	var chores sync.WaitGroup
-	chores.Go(func() { r.tellPredecessor(ctx) })
 	chores.Go(func() { r.pruneChecks(ctx) })
 	r.cluster.Store.Repair(ctx)
 	chores.Wait()

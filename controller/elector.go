@@ -142,14 +142,13 @@ func (e *Elector) Run(ctx context.Context, lead func(context.Context) error) err
 
 // claim acquires or renews the Lease, and returns until when this replica may lead.
 func (e *Elector) claim(ctx context.Context) (deadline time.Time, err error) {
-	deadline = time.Now().Add(e.cfg.RenewDeadline)
 	switch err = e.lock.claim(ctx); {
 	case errors.Is(err, errHeld), lostRace(err):
 		e.failures.logResult(ctx, e.failures.all, nil)
 	case ctx.Err() == nil:
 		e.failures.logResult(ctx, e.failures.all, err)
 	}
-	return deadline, err
+	return e.lock.claimed.Add(e.cfg.RenewDeadline), err
 }
 
 // lostRace reports whether another replica wrote the Lease first.
@@ -186,7 +185,8 @@ func (e *Elector) renew(ctx context.Context, deadline time.Time, lose func()) {
 	expiry := time.AfterFunc(time.Until(deadline), lose)
 	defer expiry.Stop()
 	e.setOwner(ctx)
-	for pause.For(ctx, e.cfg.RetryPeriod) {
+	for began := e.lock.claimed; pause.For(ctx, e.cfg.RetryPeriod-time.Since(began)); {
+		began = time.Now()
 		switch next, err := e.claim(ctx); {
 		case errors.Is(err, errHeld):
 			lose()
@@ -197,8 +197,11 @@ func (e *Elector) renew(ctx context.Context, deadline time.Time, lose func()) {
 	}
 }
 
-// setOwner has a short deadline, because it delays the next renewal.
+// setOwner has a short deadline, because it delays the next renewal. It is left out if that is due.
 func (e *Elector) setOwner(ctx context.Context) {
+	if time.Since(e.lock.claimed) > e.cfg.RetryPeriod {
+		return
+	}
 	ctx, cancel := context.WithTimeout(ctx, e.cfg.RenewDeadline/5)
 	defer cancel()
 	e.lock.setOwner(ctx)

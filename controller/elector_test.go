@@ -3,14 +3,17 @@ package controller
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
@@ -18,6 +21,7 @@ import (
 	"k8s.io/client-go/gentype"
 	"k8s.io/client-go/rest"
 
+	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/internal/testbed/kubeclient"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
@@ -484,4 +488,42 @@ func TestSuccessorHasCredentialForPredecessor(t *testing.T) {
 	if !earlier.Verify(later.Credential()) {
 		t.Error("the credential is refused")
 	}
+}
+
+// A term lasts from the write that wins it, not from the read before, and a slow renewal is followed by the next immediately.
+func TestSlowRequestsDoNotShortenTheTerm(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e, err := NewElector(ElectorConfig{REST: &rest.Config{Host: "http://api.test", Transport: &slowLeases{}}, Namespace: "crawl", Name: "fleet"})
+		testenv.Check(t, err)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+		defer cancel()
+		testenv.Check(t, e.Run(ctx, func(term context.Context) error {
+			if <-term.Done(); ctx.Err() == nil {
+				return errors.New("a term has ended")
+			}
+			return nil
+		}))
+		if e.terms != 1 {
+			t.Errorf("%d terms, want 1", e.terms)
+		}
+	})
+}
+
+// slowLeases is an API server with one Lease, which takes 4.6 s for each request.
+type slowLeases struct{ lease coordinationv1.Lease }
+
+func (s *slowLeases) RoundTrip(r *http.Request) (*http.Response, error) {
+	if !pause.For(r.Context(), 4600*time.Millisecond) {
+		return nil, r.Context().Err()
+	}
+	if r.Method == http.MethodPut {
+		if err := json.NewDecoder(r.Body).Decode(&s.lease); err != nil {
+			return nil, err
+		}
+	}
+	s.lease.ResourceVersion = "1"
+	w := httptest.NewRecorder()
+	w.Header().Set("Content-Type", "application/json")
+	err := json.NewEncoder(w).Encode(s.lease)
+	return w.Result(), err
 }

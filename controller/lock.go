@@ -33,6 +33,7 @@ type lock struct {
 	duration        time.Duration
 	outage, grace   time.Duration // after an outage of that length, the holder has this time to renew
 	owned           types.UID     // of the Lease that setOwner is done with
+	claimed         time.Time     // when the last write of hold was about to be sent
 
 	mu     sync.Mutex
 	seen   observation
@@ -139,6 +140,7 @@ func (l *lock) claim(ctx context.Context) error {
 
 // hold makes this replica the holder of lease from now on.
 func (l *lock) hold(lease *coordinationv1.Lease) {
+	l.claimed = time.Now()
 	spec, now := &lease.Spec, metav1.NowMicro()
 	if ptr.Deref(spec.HolderIdentity, "") != l.identity {
 		spec.AcquireTime, spec.LeaseTransitions = &now, new(ptr.Deref(spec.LeaseTransitions, -1)+1) // the first holder is no transition

@@ -44,15 +44,18 @@ func (s pausableSweeper) Sweep(ctx context.Context) (plan discovery.SweepPlan, e
 	return plan, err
 }
 
-// pausableSink drops the results of checks during a pause.
+// pausableSink holds back the result of a check during a pause, and drops it at the deadline of the report.
 type pausableSink struct {
 	monitor.Sink
 	gate *pause.Gate
 }
 
 func (s pausableSink) Report(ctx context.Context, r monitor.Result) (err error) {
-	if !s.gate.Try(ctx, func(ctx context.Context) { err = s.Sink.Report(ctx, r) }) {
-		return nil
-	}
+	s.gate.Do(ctx, func(open context.Context) {
+		err = s.Sink.Report(open, r)
+		if open.Err() != nil && ctx.Err() == nil { // a pause has interrupted it
+			err = nil
+		}
+	})
 	return err
 }

@@ -2,6 +2,7 @@ package service_test
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"sync/atomic"
 	"testing"
@@ -12,8 +13,10 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/pool"
 	"github.com/proxyfleet/fleet/provider"
+	"github.com/proxyfleet/fleet/provider/monitor"
 	"github.com/proxyfleet/fleet/provider/providertest"
 	"github.com/proxyfleet/fleet/proxy"
+	"github.com/proxyfleet/fleet/service"
 )
 
 func TestPauseHoldsBackChanges(t *testing.T) {
@@ -68,5 +71,35 @@ func TestPausedServiceLeasesOnlyWhatPassesItsProbes(t *testing.T) {
 			}
 		}
 		check(t, s.Ready(t.Context()))
+	})
+}
+
+// countingSink counts the results of checks.
+type countingSink struct{ atomic.Int32 }
+
+func (s *countingSink) Report(context.Context, monitor.Result) error {
+	s.Add(1)
+	return nil
+}
+
+// A leader starts its service paused, and the first check may be faster than the resumption.
+func TestResultOfACheckOutlastsAShortPause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, sink := newConfig(t, &providertest.Memory{}), &countingSink{}
+		c.Checks.Sink = sink
+		s, err := service.New(c)
+		check(t, err)
+		resume := s.Pause()
+		ctx, stop := context.WithCancel(t.Context())
+		ended := make(chan error)
+		go func() { ended <- s.Run(ctx) }()
+		time.Sleep(time.Second)
+		during := sink.Load()
+		resume()
+		if synctest.Wait(); during != 0 || sink.Load() != 1 {
+			t.Errorf("%d results during the pause and %d after it, want 0 and 1", during, sink.Load())
+		}
+		stop()
+		check(t, errors.Join(<-ended, s.Close()))
 	})
 }
