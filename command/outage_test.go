@@ -280,3 +280,26 @@ func TestLogThatOpensAfterTheTermIsOffered(t *testing.T) {
 		}
 	})
 }
+
+// That holds for the first term of a service, and for one that resumes it.
+func TestLeaderChangesNothingUntilItsStoreCatchesUp(t *testing.T) {
+	forward := forwardProxy(t)
+	for _, resumes := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newReplica(t, &manifest.Configuration{}, nil)
+			r.loseLease(forward)
+			r.store.behind.Store(true)
+			r.elector.resumes.Store(resumes)
+			r.elector.elect <- struct{}{}
+			warns := func() bool { return strings.Contains(r.ask("GET /readyz", "").Body.String(), "since its election") }
+			if r.reconciles("added") || !warns() {
+				t.Errorf("resumes = %v: with an old store, a record is changed or the warning is missing (%v)", resumes, !warns())
+			}
+			r.expect("with an old store", "POST /v1/leases", http.StatusCreated)
+			r.store.behind.Store(false)
+			if !r.reconciles("other") || warns() {
+				t.Errorf("resumes = %v: with a current store, no record is changed or the warning stays (%v)", resumes, warns())
+			}
+		})
+	}
+}

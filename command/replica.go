@@ -31,6 +31,7 @@ type replica struct {
 	follower http.Handler                 // the API without a service
 	current  atomic.Pointer[http.Handler] // follower, or the API of the service
 	notice   atomic.Pointer[notice]       // the last one from a successor
+	outdated atomic.Bool                  // the replica leads, and has waited long for its store to catch up
 	kept     []byte                       // the sealed lease log of the last tenure, until the next one
 }
 
@@ -143,6 +144,9 @@ func (r *replica) warnings() []string {
 	warnings := r.process.warnings()
 	if _, tenure, _ := r.cluster.Elector.LastLeader(); tenure != "" && r.leaderless() {
 		warnings = append(warnings, "The leader's term has ended, and no successor is known: proxies are not created, repaired or deleted. Check the Kubernetes API server.")
+	}
+	if r.outdated.Load() {
+		warnings = append(warnings, "The leader has not read the objects since its election: proxies are not created, repaired or deleted. Its log has the reason.")
 	}
 	return warnings
 }

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/command/internal/clustermode"
+	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/internal/testbed/double"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/manifest"
@@ -81,7 +82,17 @@ func (f *fakeElector) Succeeds() bool                        { return f.terms.Lo
 type inMemory struct {
 	*proxy.Memory
 	missing    atomic.Pointer[error] // why it cannot answer
+	behind     atomic.Bool           // it cannot catch up
 	restricted bool
+}
+
+func (m *inMemory) CatchUp(ctx context.Context) error {
+	for m.behind.Load() {
+		if !pause.For(ctx, time.Second) {
+			return ctx.Err()
+		}
+	}
+	return nil
 }
 
 func (m *inMemory) Run(ctx context.Context) error { <-ctx.Done(); return nil }

@@ -67,8 +67,11 @@ func (t *tenure) awaitService(ctx context.Context) bool {
 	return ctx.Err() == nil
 }
 
-// work lets the service change proxies, and does the chores until the term ends.
+// work lets the service change proxies once the store has caught up, and does the chores until the term ends.
 func (t *tenure) work(term context.Context) {
+	if !t.replica.catchUp(term) {
+		return
+	}
 	defer inBackground(term, t.replica.doChores)()
 	if t.awaitService(term) {
 		t.unpause()

@@ -12,6 +12,8 @@ import (
 const (
 	// pruneTimeout bounds the removal of outdated check results.
 	pruneTimeout = 30 * time.Second
+	// slowCatchUp is how long a new leader reads the objects before it warns.
+	slowCatchUp = 15 * time.Second
 	// successorPoll is how often a replica that serves without a term checks whether it has a successor.
 	successorPoll = 100 * time.Millisecond
 )
@@ -104,6 +106,18 @@ func (ts *terms) endTenure() error {
 	t.cancel()
 	<-t.done
 	return t.err
+}
+
+// catchUp waits until the store is as new as the term, and reports whether that came before its end.
+func (r *replica) catchUp(term context.Context) bool {
+	defer r.outdated.Store(false)
+	defer inBackground(term, func(ctx context.Context) {
+		if pause.For(ctx, slowCatchUp) {
+			r.outdated.Store(true)
+			r.log.Warn("the objects of the cluster are not read again yet: probes and leases go on, and no proxy is changed")
+		}
+	})()
+	return r.cluster.Store.CatchUp(term) == nil
 }
 
 // doChores does the work of a term that is not the service's, until ctx ends.

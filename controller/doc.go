@@ -8,7 +8,7 @@
 //
 // The manifests in deploy grant these rights. A test removes each one and checks the effect. In all namespaces:
 //
-//   - list and watch Proxies and Secrets: without them, replicas are never ready, or see changes late.
+//   - list and watch Proxies and Secrets: without them, replicas are never ready, or see changes late. Without a list a new leader changes nothing.
 //   - get Proxies: without it, a write to a deleted Proxy fails as forbidden.
 //   - patch Proxies and their status: without it, nothing is created, deleted or shown.
 //   - read and patch ProxyPools, patch their status, create and delete Proxies: without them, pools do not change.

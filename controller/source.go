@@ -2,7 +2,6 @@ package controller
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"reflect"
@@ -26,6 +25,8 @@ const (
 	// The delay before another list doubles from firstRelist to lastRelist. Up to as much again is added at random.
 	firstRelist = 500 * time.Millisecond
 	lastRelist  = 15 * time.Second
+	// urgentRelist replaces a longer delay while a list is wanted.
+	urgentRelist = 2 * time.Second
 )
 
 // source keeps a cache of one kind of objects in sync with the API server.
@@ -38,6 +39,8 @@ type source struct {
 
 	mu     sync.Mutex
 	listed time.Time // when the list began that the cache is based on; zero before the first
+	wanted time.Time // the cache must be based on a list that began after it
+	hurry  func()    // ends the present watch or delay
 }
 
 // sourceConfig configures a [source].
@@ -57,24 +60,65 @@ type sourceConfig struct {
 }
 
 func newSource(c sourceConfig) *source {
-	return &source{sourceConfig: c, cache: cache.NewIndexer(cache.MetaNamespaceKeyFunc, c.indexers)}
+	return &source{sourceConfig: c, cache: cache.NewIndexer(cache.MetaNamespaceKeyFunc, c.indexers), hurry: func() {}}
 }
 
 // run follows the objects until ctx ends.
 func (s *source) run(ctx context.Context) {
 	for delay := firstRelist; ctx.Err() == nil; delay = min(2*delay, lastRelist) {
 		began := time.Now()
-		s.logFailure(ctx, s.follow(ctx))
+		version, err := s.list(ctx)
+		s.logFailure(ctx, err)
+		waiting, stop := s.untilWanted(ctx, began)
+		s.logFailure(waiting, s.follow(waiting, version))
 		if time.Since(began) > 2*s.timeout {
 			delay = firstRelist
 		}
-		pause.For(ctx, delay+rand.N(delay)) // the loop checks ctx
+		if s.behind() {
+			delay = min(delay, urgentRelist)
+		}
+		pause.For(waiting, delay+rand.N(delay)) // the loop checks ctx
+		stop()
 	}
 }
 
-// follow lists the objects, and applies their changes until a watch breaks.
-func (s *source) follow(ctx context.Context) error {
-	version, err := s.list(ctx)
+// want asks for a list that begins after the call. One that is under way goes on, or a slow one might never finish.
+func (s *source) want() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.wanted = time.Now()
+	s.hurry()
+}
+
+// untilWanted returns a context that ends when a list is wanted that is later than the last attempt.
+func (s *source) untilWanted(ctx context.Context, attempt time.Time) (context.Context, func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.hurry = cancel
+	if s.wanted.After(attempt) {
+		cancel()
+	}
+	return ctx, cancel
+}
+
+// behind reports whether a list is wanted, and has not come yet.
+func (s *source) behind() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.wanted.After(s.listed)
+}
+
+// olderThan reports whether the cache may have objects from before a time. It has none of a kind that the cluster lacks.
+func (s *source) olderThan(t time.Time) bool {
+	missing := apierrors.IsNotFound(s.failures.last(s.what))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return !s.listed.IsZero() && s.listed.Before(t) && !missing
+}
+
+// follow applies the changes after a version, if there is one, until a watch breaks.
+func (s *source) follow(ctx context.Context, version string) (err error) {
 	for err == nil && version != "" {
 		version, err = s.watch(ctx, version)
 	}
@@ -202,7 +246,7 @@ func (s *source) logFailure(ctx context.Context, err error) {
 	if apierrors.IsNotFound(err) {
 		err = fmt.Errorf("%w: the CRDs are missing: proxyfleet crds | kubectl apply --server-side -f -", err)
 	}
-	if err != nil && ctx.Err() == nil && !errors.Is(err, context.Canceled) && !apierrors.IsResourceExpired(err) && !apierrors.IsGone(err) {
+	if err != nil && ctx.Err() == nil && !apierrors.IsResourceExpired(err) && !apierrors.IsGone(err) {
 		s.failures.logResult(ctx, s.what, err)
 	}
 }

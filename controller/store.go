@@ -143,11 +143,31 @@ func (s *Store) Ready() error {
 }
 
 // Synced waits until the store can answer. When ctx ends first, or Run, the error says why it cannot.
-func (s *Store) Synced(ctx context.Context) error {
+func (s *Store) Synced(ctx context.Context) error { return s.await(ctx, s.Ready) }
+
+// CatchUp reads all objects again, and waits until no answer of the store is older than the call. A new leader calls it before it
+// changes anything, because a watch can be far behind without an error. It fails only when ctx ends first, or Run.
+func (s *Store) CatchUp(ctx context.Context) error {
+	called, all := time.Now(), append(s.sources(), s.pools.source, s.lists.source)
+	for _, source := range all {
+		source.want()
+	}
+	return s.await(ctx, func() error {
+		for _, source := range all {
+			if source.olderThan(called) {
+				return fmt.Errorf("%s are not read again yet", source.what)
+			}
+		}
+		return s.Ready()
+	})
+}
+
+// await waits until check returns nil.
+func (s *Store) await(ctx context.Context, check func() error) error {
 	ticker := time.NewTicker(20 * time.Millisecond)
 	defer ticker.Stop()
 	for {
-		why := s.Ready()
+		why := check()
 		if why == nil {
 			return nil
 		}

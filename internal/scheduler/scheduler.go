@@ -84,7 +84,13 @@ func (s *Scheduler) Run(ctx context.Context) error {
 }
 
 // Pause cancels the passes in progress, waits for them, and holds back all others until resume is called. The feed goes on.
-func (s *Scheduler) Pause() (resume func()) { return s.passes.Close() }
+func (s *Scheduler) Pause() (resume func()) {
+	open := s.passes.Close()
+	return func() {
+		s.tracker.dropQueued() // the store may have changes that its watch has yet to deliver
+		open()
+	}
+}
 
 // Ready returns nil once the feed has had every record that existed at the start, and otherwise the reason.
 func (s *Scheduler) Ready(ctx context.Context) error { return s.readiness.check(ctx) }

@@ -58,6 +58,13 @@ func (t *tracker) verdictChanged(k proxy.Key) {
 	t.feed.applyVerdict(k)
 }
 
+// dropQueued makes the passes that wait read their records again.
+func (t *tracker) dropQueued() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	clear(t.queued)
+}
+
 // keep saves a snapshot for the next pass, if there is room. It always replaces an older one. The caller holds mu.
 func (t *tracker) keep(s reconcile.Snapshot) {
 	if _, waits := t.queued[s.Key]; waits || len(t.queued) < maxQueued {

@@ -83,6 +83,8 @@ type Store interface {
 	Ready() error
 	// Synced waits until the store can answer. It returns an error if ctx ends first.
 	Synced(ctx context.Context) error
+	// CatchUp waits until no answer of the store is older than the call. It returns an error if ctx ends first.
+	CatchUp(ctx context.Context) error
 	// Repair keeps what objects derive from their records up to date, until ctx ends. Each term calls it once.
 	Repair(ctx context.Context)
 	// Restricted reports whether the store shows only some of the fleet's records.
