@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"math"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/proxyfleet/fleet/command/internal/remote"
 	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease/handover"
@@ -21,6 +23,7 @@ import (
 // loseLease runs a replica whose first term ends without a known successor. It returns the path of a lease from that term.
 func (r *testReplica) loseLease(forward *httptest.Server) (lease string) {
 	r.declare(forward, 10)
+	r.callsLeaderBy(unreachable())
 	ctx, end := context.WithCancel(r.t.Context())
 	go func() { r.ended <- r.campaign(ctx) }()
 	r.t.Cleanup(func() {
@@ -103,6 +106,20 @@ func (d *directTo) RoundTrip(r *http.Request) (*http.Response, error) {
 	w := httptest.NewRecorder()
 	d.ServeHTTP(w, r)
 	return w.Result(), nil
+}
+
+// unreachable returns a transport to no replica.
+func unreachable() *directTo {
+	way := &directTo{}
+	way.refusals.Store(math.MaxInt32)
+	return way
+}
+
+// callsLeaderBy sets the transport of the replica's own calls.
+func (r *testReplica) callsLeaderBy(way http.RoundTripper) {
+	var err error
+	r.gatewayStore.api, err = remote.Leases("http://localhost", way, nil)
+	testenv.Check(r.t, err)
 }
 
 // peer is the credential of a replica, which accepts only its own.
@@ -302,4 +319,35 @@ func TestLeaderChangesNothingUntilItsStoreCatchesUp(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestStrandedReplicaIsNotReady(t *testing.T) {
+	forward := forwardProxy(t)
+	synctest.Test(t, func(t *testing.T) {
+		leader, follower := newReplica(t, &manifest.Configuration{}, nil), newReplica(t, &manifest.Configuration{}, nil)
+		leader.loseLease(forward)
+		leader.store.behind.Store(true)
+		way := &directTo{testReplica: leader}
+		follower.callsLeaderBy(way)
+		follower.elector.other = "leader.test:8090"
+		follower.elector.expired.Store(true)
+		defer inBackground(t.Context(), func(ctx context.Context) { _ = follower.campaign(ctx) })()
+		for _, c := range []struct {
+			reaches         string
+			cluster, leader bool
+			want            int
+		}{
+			{"only the leader", false, true, http.StatusOK},
+			{"neither", false, false, http.StatusServiceUnavailable},
+			{"only the cluster", true, false, http.StatusOK},
+		} {
+			follower.store.behind.Store(!c.cluster)
+			if !c.leader {
+				way.refusals.Store(math.MaxInt32)
+			}
+			time.Sleep(15 * time.Second)
+			follower.expect("if the follower reaches "+c.reaches, "GET /readyz", c.want)
+			leader.expect("at a leader without a term", "GET /readyz", http.StatusOK)
+		}
+	})
 }

@@ -32,6 +32,7 @@ type replica struct {
 	current  atomic.Pointer[http.Handler] // follower, or the API of the service
 	notice   atomic.Pointer[notice]       // the last one from a successor
 	outdated atomic.Bool                  // the replica leads, and has waited long for its store to catch up
+	stranded atomic.Bool                  // the replica follows, and reaches neither the cluster nor a leader
 	kept     []byte                       // the sealed lease log of the last tenure, until the next one
 }
 
@@ -94,6 +95,7 @@ func (r *replica) join(ctx context.Context) (err error) {
 	api := r.apiConfig()
 	r.peers = r.apiServer.Peers()
 	api.Leader, api.Transport = r.leaderURL, r.peers
+	api.Ready = r.followerReady
 	r.follower, err = discovery.New(api)
 	if err != nil {
 		return err
@@ -127,10 +129,14 @@ const noBackup = "the state of this fleet is in its cluster: back up the Proxy o
 func (r *replica) apiConfig() discovery.Config {
 	api := r.process.apiConfig()
 	api.Proxies, api.Name, api.Peers = r.cluster.Store, r.cluster.Fleet, r.cluster.Peers
-	api.Ready = func(context.Context) error { return cmp.Or(r.cluster.Store.Ready(), r.engine.ready()) }
+	api.Ready = r.ready
 	api.Backup = func(io.Writer) error { return discovery.NotOffered(noBackup) }
 	api.Warnings = r.warnings
 	return api
+}
+
+func (r *replica) ready(context.Context) error {
+	return cmp.Or(r.cluster.Store.Ready(), r.engine.ready())
 }
 
 // leaderless reports whether the replica knows of no leader whose term lasts.
@@ -196,6 +202,7 @@ func (r *replica) campaign(ctx context.Context) error {
 	switch {
 	case err == nil:
 		r.log.Info("the cluster's proxies are known")
+		defer inBackground(ctx, r.watchStranded)()
 		err = r.elect(ctx)
 	case ctx.Err() != nil:
 		err = nil

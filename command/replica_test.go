@@ -37,6 +37,7 @@ type fakeElector struct {
 	resumes     atomic.Bool
 	other       string      // who leads else
 	cutOff      atomic.Bool // it learns of no successor
+	expired     atomic.Bool // the Lease of the other one is
 	predecessor string
 }
 
@@ -70,7 +71,13 @@ func (f *fakeElector) Run(ctx context.Context, lead func(context.Context) error)
 	}
 }
 
-func (f *fakeElector) Leader() (string, bool) { return f.other, f.leads.Load() }
+func (f *fakeElector) Leader() (string, bool) {
+	if f.expired.Load() {
+		return "", false
+	}
+	return f.other, f.leads.Load()
+}
+
 func (f *fakeElector) LastLeader() (address, tenure string, self bool) {
 	return f.other, "first", f.cutOff.Load() || f.other != "" && f.leads.Load()
 }
