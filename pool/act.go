@@ -38,11 +38,11 @@ func (c *Controller) act(ctx context.Context, f *facts, d decision, s *state) er
 		}, "cause", m.due)
 	}
 	for _, m := range d.update {
-		w.try(ctx, "member edited", m.Name, func() error { return c.declare(ctx, f, placement{m.Name, m.zone()}) })
+		w.try(ctx, "member edited", m.Name, func() error { return c.edit(ctx, f, m) })
 	}
 	for _, at := range d.create {
 		s.counted = time.Time{}
-		w.try(ctx, "member added", at.name, func() error { return c.declare(ctx, f, at) })
+		w.try(ctx, "member added", at.name, func() error { return c.add(ctx, f, at) })
 	}
 	return w.err
 }
@@ -100,10 +100,24 @@ func (c *Controller) uncountRefusal(ctx context.Context, key proxy.Key) {
 	})
 }
 
-func (c *Controller) declare(ctx context.Context, f *facts, at placement) error {
-	d := proxy.Declaration{Spec: f.spec.memberSpec(f.pool.Name, at.zone), Annotations: map[string]string{Annotation: f.pool.Name}}
-	_, err := c.cfg.Members.Put(ctx, proxy.Key{Namespace: f.pool.Namespace, Name: at.name}, d, f.pool.MemberSource())
-	return err
+func (c *Controller) add(ctx context.Context, f *facts, at placement) error {
+	want := f.spec.memberSpec(f.pool.Name, at.zone)
+	return c.declare(ctx, f, at.name, want, want)
+}
+
+func (c *Controller) edit(ctx context.Context, f *facts, m *member) error {
+	want := f.spec.memberSpec(f.pool.Name, m.zone())
+	return c.declare(ctx, f, m.Name, m.withStoredShape(want), want)
+}
+
+// declare sends the spec of a member, and notes how the result differs from the one that the template asks for.
+func (c *Controller) declare(ctx context.Context, f *facts, name string, sent, want proxy.Spec) error {
+	d := proxy.Declaration{Spec: sent, Annotations: map[string]string{Annotation: f.pool.Name}}
+	stored, err := c.cfg.Members.Put(ctx, proxy.Key{Namespace: f.pool.Namespace, Name: name}, d, f.pool.MemberSource())
+	if err != nil {
+		return err
+	}
+	return c.noteAlteration(ctx, stored, want)
 }
 
 func (c *Controller) drain(ctx context.Context, f *facts, m *member) error {

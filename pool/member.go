@@ -21,7 +21,9 @@ const bootTime = 15 * time.Minute
 type member struct {
 	*proxy.Proxy
 	load    lease.Load
-	watched bool // this controller has seen it without a drain
+	watched bool        // this controller has seen it without a drain
+	stored  *proxy.Spec // Spec is as it was declared
+	altered []string    // the fields in which the two differ
 
 	// decide sets these in its copy.
 	due     string    // why it is to be replaced, or ""

@@ -52,7 +52,7 @@ func (c *Controller) observe(ctx context.Context, p *Pool, s *state, r requests)
 			return nil, err
 		}
 	}
-	if f.members, err = c.readMembers(ctx, s); err != nil {
+	if f.members, err = c.readMembers(ctx, f, s); err != nil {
 		return nil, err
 	}
 	if f.spec.Demand != nil && f.invalid == nil {
@@ -75,7 +75,7 @@ func (c *Controller) confirm(ctx context.Context, f *facts, s *state) error {
 	if err := c.recount(ctx, f.pool, s); err != nil {
 		return err
 	}
-	if f.members, err = c.readMembers(ctx, s); err != nil {
+	if f.members, err = c.readMembers(ctx, f, s); err != nil {
 		return err
 	}
 	if slices.ContainsFunc(f.members, func(m member) bool { return live[m.UID].Key != m.Key || live[m.UID].Deleting != m.Deleting }) {
@@ -127,12 +127,12 @@ func (c *Controller) recount(ctx context.Context, p *Pool, s *state) error {
 	return nil
 }
 
-func (c *Controller) readMembers(ctx context.Context, s *state) ([]member, error) {
+func (c *Controller) readMembers(ctx context.Context, f *facts, s *state) ([]member, error) {
 	members, names := make([]member, 0, len(s.members)), make([]string, 0, len(s.members))
 	for _, k := range s.members {
 		switch p, err := proxy.Peek(ctx, c.cfg.Members, k); {
 		case err == nil:
-			members, names = append(members, member{Proxy: p}), append(names, k.String())
+			members, names = append(members, newMember(p, f)), append(names, k.String())
 		case !errors.Is(err, proxy.ErrNotFound):
 			return nil, err
 		}

@@ -118,7 +118,7 @@ func (p *plan) readiness() (bool, note) {
 	case s.Desired == 0:
 		return true, note{reason: "Sleeping"}
 	}
-	return true, note{reason: "MembersReady"}
+	return true, note{"MembersReady", p.alterations()}
 }
 
 // next says what the pool does next, or waits for.
@@ -141,6 +141,9 @@ func (p *plan) next() string {
 		return "waits for members to be Ready: " + p.kept[unready].describe()
 	case p.limit.reason != "":
 		return "waits: " + p.limit.text
+	}
+	if altered := p.alterations(); altered != "" {
+		return p.outlook() + "; " + altered
 	}
 	return p.outlook()
 }

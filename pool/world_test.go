@@ -63,11 +63,12 @@ type troubles struct {
 	full                                                []string // zones
 	ignoresDeletes, diesAtBoot, oneAddress, notRestored bool
 	refusesCreates, slowPuts                            bool
-	recycles                                            bool        // a new instance gets the address that was released last
-	uncached, dead                                      string      // the name of a record
-	slowPool                                            string      // the name of a pool whose status takes a minute to write
-	fails                                               func() bool // whether a write of the controller fails, before or after its effect
-	beforeAct                                           func()      // runs after a pass has read its pool, if it is about to change members
+	recycles                                            bool                              // a new instance gets the address that was released last
+	uncached, dead                                      string                            // the name of a record
+	slowPool                                            string                            // the name of a pool whose status takes a minute to write
+	fails                                               func() bool                       // whether a write of the controller fails, before or after its effect
+	webhook                                             func(s *proxy.Spec, creates bool) // changes what is declared
+	beforeAct                                           func()                            // runs after a pass has read its pool, if it is about to change members
 }
 
 func fixed(replicas, maxInstances int32) pool.Spec {
@@ -379,6 +380,11 @@ func (m members) write(do func() error) error {
 
 func (m members) Put(ctx context.Context, k proxy.Key, d proxy.Declaration, source string) (p *proxy.Proxy, err error) {
 	m.w.locked(func() { m.w.puts++ })
+	if webhook := m.w.trouble().webhook; webhook != nil {
+		_, err := m.Get(ctx, k)
+		d.Spec = d.Spec.Canonical()
+		webhook(&d.Spec, err != nil)
+	}
 	if m.w.trouble().slowPuts && !pause.For(ctx, 3*time.Second) {
 		return nil, ctx.Err()
 	}
