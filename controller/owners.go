@@ -31,6 +31,7 @@ type owners struct {
 
 	mu      sync.Mutex
 	written map[proxy.Key]writtenOwner // until the cache has caught up
+	pruned  map[proxy.Key]prunedWrite
 }
 
 // writtenOwner is the answer to a write.
@@ -40,7 +41,8 @@ type writtenOwner struct {
 }
 
 func newOwners(cfg Config, client *http.Client, kind, resource string) (_ *owners, err error) {
-	o := &owners{kind: kind, resource: resource, cfg: cfg, wanted: make(chan struct{}), written: map[proxy.Key]writtenOwner{}}
+	o := &owners{kind: kind, resource: resource, cfg: cfg, wanted: make(chan struct{}),
+		written: map[proxy.Key]writtenOwner{}, pruned: map[proxy.Key]prunedWrite{}}
 	o.want = sync.OnceFunc(func() { close(o.wanted) })
 	gv := v1alpha1.GroupVersion()
 	o.client, err = restClient(cfg.REST, client, gv, func(s *runtime.Scheme) error {

@@ -60,11 +60,16 @@ func (ps *pools) Get(_ context.Context, k proxy.Key) (*pool.Pool, error) {
 
 // needsWrite reports whether UpdateStatus has more to write than a [pool.Status].
 func (ps *pools) needsWrite(w *wire, p *pool.Pool) bool {
+	unselected := !hasSelector(w) && ps.prunedStatus(w) == nil
+	return unselected || len(ps.missingClaim(w)) > 0 || len(ps.store.adoptable(p.Namespace, p.MemberSource())) > 0
+}
+
+func hasSelector(w *wire) bool {
 	var scale struct {
 		Selector string `json:"selector"`
 	}
 	_ = decode(w.Status, &scale) // decodePool has read the status
-	return scale.Selector == "" || len(ps.missingClaim(w)) > 0 || len(ps.store.adoptable(p.Namespace, p.MemberSource())) > 0
+	return scale.Selector != ""
 }
 
 // scaleSelector returns status.selector, without which autoscalers refuse a pool. They look for pods with it, and must find none:
