@@ -3,12 +3,15 @@ package discovery
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/proxyfleet/fleet/discovery/internal/page"
 	"github.com/proxyfleet/fleet/discovery/internal/wire"
+	"github.com/proxyfleet/fleet/internal/request/history"
 	"github.com/proxyfleet/fleet/internal/text/label"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/proxy"
@@ -75,12 +78,39 @@ func (a *api) gatherFleet(ctx context.Context) (*page.Fleet, error) {
 		f.Paces = store.Paces()
 	}
 	if store, ok := lease.As[partStore](a.Leases); ok {
-		f.Cooling = store.ListCooldowns(lease.CooldownFilter{})
+		f.Cooling = bansOf(store)
 	}
 	if a.Pools != nil {
 		f.Pools, _ = a.Pools(ctx) // a cluster without the CRD has none
 	}
 	return f, nil
+}
+
+// bansOf returns cooldowns that include the longest ban of each proxy, sorted by key and target.
+func bansOf(store partStore) []lease.CooldownInfo {
+	local, ok := store.(history.Store)
+	if !ok || local.History().Cooling == nil {
+		return store.ListCooldowns(lease.CooldownFilter{})
+	}
+	longest := map[string]*lease.CooldownInfo{}
+	local.History().Cooling(func(key, target, outcome string, _, until time.Time) {
+		if lease.Outcome(outcome) != lease.Banned {
+			return
+		}
+		c := longest[key]
+		if c == nil {
+			c = &lease.CooldownInfo{Key: key, Outcome: lease.Banned}
+			longest[key] = c
+		}
+		if order := until.Compare(c.Until); order > 0 || order == 0 && target < c.Target {
+			c.Target, c.Until = target, until
+		}
+	})
+	bans := make([]lease.CooldownInfo, 0, len(longest))
+	for _, key := range slices.Sorted(maps.Keys(longest)) {
+		bans = append(bans, *longest[key])
+	}
+	return bans
 }
 
 // partStore is a lease store that shows the limits of one target, as [lease.Memory] does.

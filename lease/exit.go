@@ -10,6 +10,7 @@ type exit struct {
 	name      string
 	proxies   []*member
 	cooldowns map[targetKey]*cooldown // by target
+	digested  []cooldownDigest        // see digest
 	touched   bool                    // it is in touched.exits
 }
 

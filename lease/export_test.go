@@ -2,8 +2,10 @@ package lease
 
 import (
 	"bufio"
+	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/proxyfleet/fleet/lease/internal/index"
@@ -61,6 +63,9 @@ func (m *Memory) Lanes() (lanes, entries int) {
 func (m *Memory) Flaw() error {
 	m.mu.Lock()
 	defer m.unlock()
+	if m.staleDigest() {
+		return errors.New("the digest of an exit is stale")
+	}
 	now := m.advance()
 	var known []*index.Node[*member]
 	for key, p := range m.members {
@@ -110,3 +115,16 @@ func IDOfSlot(number int) string {
 type zeros struct{}
 
 func (zeros) Read(b []byte) (int, error) { clear(b); return len(b), nil }
+
+// staleDigest reports whether the digest of an exit differs from its cooldowns. It leaves a digest for the next call to check.
+func (m *Memory) staleDigest() bool {
+	for e := range m.cooldowns.exits {
+		kept := e.digest()
+		e.digested = nil
+		fresh := e.digest()
+		if len(kept) != len(fresh) || slices.ContainsFunc(kept, func(c cooldownDigest) bool { return !slices.Contains(fresh, c) }) {
+			return true
+		}
+	}
+	return false
+}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/limit"
@@ -77,6 +78,20 @@ func (m *Memory) OpenLeases(key string) map[string]Open {
 
 // View describes a proxy. The view of an unknown proxy is empty.
 func (m *Memory) View(key string) View {
+	v := m.unsortedView(key)
+	slices.SortFunc(v.Leases, func(a, b Open) int {
+		return cmp.Or(a.Expires.Compare(b.Expires), a.Granted.Compare(b.Granted), cmp.Compare(a.Target, b.Target))
+	})
+	slices.SortFunc(v.Cooldowns, func(a, b Cooldown) int {
+		if order := strings.Compare(a.Target, b.Target); order != 0 {
+			return order
+		}
+		return a.Until.Compare(b.Until)
+	})
+	return v
+}
+
+func (m *Memory) unsortedView(key string) View {
 	m.mu.Lock()
 	defer m.unlock()
 	now := m.advance()
@@ -98,10 +113,6 @@ func (m *Memory) View(key string) View {
 			}
 		}
 	}
-	slices.SortFunc(v.Leases, func(a, b Open) int {
-		return cmp.Or(a.Expires.Compare(b.Expires), a.Granted.Compare(b.Granted), cmp.Compare(a.Target, b.Target))
-	})
-	slices.SortFunc(v.Cooldowns, func(a, b Cooldown) int { return cmp.Or(cmp.Compare(a.Target, b.Target), a.Until.Compare(b.Until)) })
 	return v
 }
 
@@ -140,9 +151,7 @@ func (m *Memory) Availability() Availability {
 			}
 		}
 	}
-	for exits, keys := range byExits {
-		a.add(keys, coolingTargets(exits, now))
-	}
+	a.count(byExits, now)
 	return a
 }
 
@@ -159,6 +168,9 @@ func (m *Memory) ListCooldowns(f CooldownFilter) []CooldownInfo {
 	var list []CooldownInfo
 	m.mu.Lock()
 	now := m.advance()
+	if f == (CooldownFilter{}) {
+		list = slices.Grow(list, m.cooldowns.active)
+	}
 	for c := range m.cooldowns.selected(f, m.members[f.Key]) {
 		if !c.opened {
 			list = append(list, CooldownInfo{c.view(now), c.key, c.since, c.outcome, c.steps, c.exit.name})
@@ -169,6 +181,24 @@ func (m *Memory) ListCooldowns(f CooldownFilter) []CooldownInfo {
 		return cmp.Or(cmp.Compare(a.Key, b.Key), cmp.Compare(a.Target, b.Target), cmp.Compare(a.Exit, b.Exit))
 	})
 	return list
+}
+
+// visitCooling is shared.Slot.Cooling.
+func (m *Memory) visitCooling(visit func(proxy, target, outcome string, since, until time.Time)) {
+	m.locked(func(now time.Time) {
+		for e := range m.cooldowns.exits {
+			for _, c := range e.digest() {
+				if c.until.After(now) {
+					visit(c.key, c.target, string(c.outcome), c.since, c.until)
+				}
+			}
+		}
+	})
+}
+
+func (m *Memory) isSuspended(key string) (is bool) {
+	m.locked(func(time.Time) { is = m.members[key] != nil && m.members[key].suspended() })
+	return is
 }
 
 // Rules returns the rules in force, with the lengths of their cooldowns filled in, sorted by name.

@@ -51,6 +51,7 @@ func (t *touched) target(key targetKey) { t.pairs = append(t.pairs, pair{nil, ke
 
 // exit marks any change of all proxies with an exit.
 func (t *touched) exit(e *exit) {
+	e.digested = nil
 	if !e.touched {
 		e.touched = true
 		t.exits = append(t.exits, e)

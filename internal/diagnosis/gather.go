@@ -55,15 +55,13 @@ func gather(j *Journal, store *lease.Memory) map[string]*Facts {
 			f.Learned = p
 		}
 	}
-	for _, c := range store.ListCooldowns(lease.CooldownFilter{}) {
-		if f := all[c.Target]; f != nil && !c.HalfOpen {
-			f.addCooldown(c, j)
-		}
-	}
+	cooling := coolingByTarget(store, all, available)
 	rules, gone := RulesByName(store.Rules()), outOfService(store, available)
 	for target, f := range all {
 		f.Healthy, f.Cooling, f.Rule = available.Healthy, available.Healthy-available.Usable(target), rules.Of(target)
+		f.addCooldowns(cooling[target], j)
 		f.Banned, f.Unreached = slices.DeleteFunc(f.Banned, gone), slices.DeleteFunc(f.Unreached, gone)
+		sortNamed(f.Banned)
 		slices.SortFunc(f.Flaky, func(a, b Proxy) int { return strings.Compare(a.Name, b.Name) })
 		slices.SortFunc(f.Unreached, func(a, b Proxy) int { return cmp.Or(a.Since.Compare(b.Since), strings.Compare(a.Name, b.Name)) })
 	}
@@ -87,23 +85,74 @@ func (j *Journal) label(proxies []Proxy) {
 func outOfService(store *lease.Memory, available lease.Availability) func(Proxy) bool {
 	known := map[string]bool{}
 	return func(p Proxy) bool {
-		if _, ok := known[p.Name]; !ok {
+		gone, ok := known[p.Name]
+		if !ok {
 			_, closed := available.Closed[p.Name]
-			known[p.Name] = closed || p.Name == lease.DirectKey || !store.Offered(p.Name) || available.Held[p.Name] && !store.View(p.Name).SuspendedUntil.IsZero()
+			gone = closed || p.Name == lease.DirectKey || !store.Offered(p.Name) || store.History().Suspended(p.Name)
+			known[p.Name] = gone
 		}
-		return known[p.Name]
+		return gone
 	}
 }
 
-func (f *Facts) addCooldown(c lease.CooldownInfo, j *Journal) {
-	past := j.pastOf(c.Target, c.Key)
-	p := Proxy{Name: c.Key, Since: c.Since, Until: c.Until, Served: past.served != [witnesses]bool{}}
-	switch i := slices.IndexFunc(f.Unreached, func(p Proxy) bool { return p.Name == c.Key }); {
-	case i >= 0:
-		f.Unreached[i].Until = c.Until
-	case c.Outcome == lease.Unreachable && !past.erring:
-		f.Unreached = append(f.Unreached, p)
-	case c.Outcome != lease.RateLimited && (c.Until.Sub(c.Since) >= longCooldown || !past.detected && !past.erring):
-		f.Banned = append(f.Banned, p)
+// cooldowns are those of one target. There may be 100,000 in all, so Facts.Banned reuses the memory of proxies.
+type cooldowns struct {
+	proxies  []Proxy
+	outcomes []lease.Outcome
+}
+
+// coolingByTarget returns the cooldowns of the targets that have facts.
+func coolingByTarget(store *lease.Memory, facts map[string]*Facts, available lease.Availability) map[string]*cooldowns {
+	all := make(map[string]*cooldowns, len(facts))
+	for target := range facts {
+		n := available.Cooling[target]
+		all[target] = &cooldowns{make([]Proxy, 0, n), make([]lease.Outcome, 0, n)}
+	}
+	store.History().Cooling(func(proxy, target, outcome string, since, until time.Time) {
+		if c := all[target]; c != nil {
+			c.proxies = append(c.proxies, Proxy{Name: proxy, Since: since, Until: until})
+			c.outcomes = append(c.outcomes, lease.Outcome(outcome))
+		}
+	})
+	return all
+}
+
+func (f *Facts) addCooldowns(c *cooldowns, j *Journal) {
+	unreached := make(map[string]int, len(f.Unreached)) // places by name
+	for i, p := range f.Unreached {
+		unreached[p.Name] = i
+	}
+	f.Banned = c.proxies[:0]
+	for i, p := range c.proxies {
+		past := j.pastOf(f.Target, p.Name)
+		p.Served = past.served != [witnesses]bool{}
+		switch at, known := unreached[p.Name]; {
+		case known:
+			if p.Until.After(f.Unreached[at].Until) {
+				f.Unreached[at].Until = p.Until
+			}
+		case c.outcomes[i] == lease.Unreachable && !past.erring:
+			unreached[p.Name] = len(f.Unreached)
+			f.Unreached = append(f.Unreached, p)
+		case isBan(p, c.outcomes[i], past):
+			f.Banned = append(f.Banned, p)
+		}
+	}
+}
+
+func isBan(p Proxy, outcome lease.Outcome, past pair) bool {
+	return outcome != lease.RateLimited && (p.Until.Sub(p.Since) >= longCooldown || !past.detected && !past.erring)
+}
+
+// sortNamed moves the proxies that a sentence names to the front, in the order of their names.
+func sortNamed(proxies []Proxy) {
+	for i := range min(len(proxies), maxNamed) {
+		first := i
+		for k := i + 1; k < len(proxies); k++ {
+			if proxies[k].Name < proxies[first].Name {
+				first = k
+			}
+		}
+		proxies[i], proxies[first] = proxies[first], proxies[i]
 	}
 }

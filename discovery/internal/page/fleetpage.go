@@ -71,7 +71,7 @@ type Fleet struct {
 	// View returns the cooldowns of a proxy.
 	View      func(key string) lease.View
 	Cooldowns func() int
-	// Cooling has the cooldowns of all proxies.
+	// Cooling has at least the longest ban of each proxy.
 	Cooling []lease.CooldownInfo
 	Targets func() []lease.TargetStats
 	Paces   []lease.LearnedPace

@@ -4,6 +4,7 @@ package shared
 import (
 	"context"
 	"sync"
+	"time"
 )
 
 // Slot holds what the gateways and transports of one store share. It is safe for concurrent use.
@@ -17,6 +18,10 @@ type Slot struct {
 	SaveReach  func(target, part, text string)
 	EndCaution func(target, part string)
 	Unlearn    func(target, part string)
+	// Cooling visits the cooldowns whose window lasts, in any order and with the store locked. It spares the status page a sorted copy
+	// of them all. Suspended reports whether a proxy is. Both are nil if the cooldowns are in another process.
+	Cooling   func(visit func(proxy, target, outcome string, since, until time.Time))
+	Suspended func(proxy string) bool
 
 	once    sync.Once
 	content any
