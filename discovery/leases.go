@@ -48,6 +48,9 @@ func (a *api) acquire(w http.ResponseWriter, r *http.Request) error {
 	var reply json.RawMessage
 	err := a.await(w, r, wire.Duration(body.WaitSeconds), func(ctx context.Context, wait time.Duration) (err error) {
 		request.Wait = wait
+		if r.Header.Get("Prefer") == wire.PreferTransient {
+			ctx = a.history.Brief(ctx, request)
+		}
 		grant, reply, err = a.acquireWithHistory(ctx, clientOf(r), body.History, request)
 		return err
 	})

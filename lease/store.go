@@ -97,7 +97,8 @@ type Request struct {
 	Spread bool
 	// Transient marks a holder that ends with the store's process. The [Log] does not get the lease, so it is neither restored nor
 	// handed over, and Acquire, Renew, Release and reports of [OK] do not wait for a write. The log still gets cooldowns and the
-	// proxy of the session. Remote stores ignore it. Defaults to false.
+	// proxy of the session. The store of a server treats a client's lease without a session in that way until it is renewed or the
+	// server stops. Other remote stores ignore it. Defaults to false.
 	Transient bool
 	// Stay makes a request for one lease wait for the proxy of its session instead of moving: while the proxy is at capacity, and
 	// during a cooldown for a Detected [RateLimited] that ends within this time. Another lease's trial after such a cooldown is no

@@ -38,6 +38,7 @@ type call struct {
 	once       bool          // never repeat it
 	failFast   bool          // return a 503, because the caller retries
 	leader     bool          // prefer the leader's answer
+	transient  bool          // prefer a lease that is written only if it lasts
 }
 
 // do makes a call and decodes its answer. It repeats the call after a lost answer, and after the Retry-After of a 503, within
@@ -156,6 +157,9 @@ func (c *Client) request(ctx context.Context, k call) (*http.Request, error) {
 	}
 	if k.leader {
 		req.Header.Set("Prefer", wire.PreferLeader)
+	}
+	if k.transient {
+		req.Header.Set("Prefer", wire.PreferTransient)
 	}
 	req.Header.Set("User-Agent", c.cfg.UserAgent)
 	propagation.TraceContext{}.Inject(ctx, propagation.HeaderCarrier(req.Header))

@@ -132,6 +132,23 @@ func testCostOfPages(t *testing.T, session string, writesPerCall int) {
 	}
 }
 
+// A tunnel that is not inspected has no history.
+func TestTransientLeaseIsWrittenOnlyIfItLasts(t *testing.T) {
+	withDistantServer(t, 1, func(d *distant) {
+		for _, renewed := range []bool{false, true} {
+			grant, err := d.client.Acquire(d.Context(), lease.Request{Transient: true})
+			testenv.Check(d.T, err)
+			if renewed {
+				_, err = d.client.Renew(d.Context(), grant.Leases[0].ID, 0)
+			}
+			testenv.Check(d.T, errors.Join(err, d.client.Release(d.Context(), grant.Leases[0].ID)))
+			if n := d.log.appended.Load(); (n > 0) != renewed {
+				d.Errorf("renewed = %v: %d records", renewed, n)
+			}
+		}
+	})
+}
+
 func TestReleaseSurvivesTheFailureOfItsCarrier(t *testing.T) {
 	for _, down := range []bool{false, true} {
 		withDistantServer(t, 1, func(d *distant) {

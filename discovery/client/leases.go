@@ -105,9 +105,10 @@ func (c *Client) acquire(ctx context.Context, r lease.Request, piggyback *protoc
 			Client:      r.Client,
 			History:     piggyback.Encode(),
 		},
-		into:     &granted,
-		wait:     max(wait, 0),
-		failFast: true,
+		into:      &granted,
+		transient: r.Transient,
+		wait:      max(wait, 0),
+		failFast:  true,
 	})
 	if err != nil {
 		return lease.Grant{}, err

@@ -31,3 +31,7 @@ type ClientTraffic struct {
 // PreferLeader is the value of the header Prefer that asks for the leader's list of proxies, which has their counts. Servers up to
 // 0.2.0 ignore it, but would refuse a parameter.
 const PreferLeader = "leader"
+
+// PreferTransient is the value of the header Prefer that asks to write a lease without a session only if it lasts. Servers up to 0.8.0
+// ignore it.
+const PreferTransient = "transient"

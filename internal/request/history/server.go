@@ -162,17 +162,25 @@ func (s *Server) Acquire(ctx context.Context, owner string, piggyback []byte, r 
 	if _, err := s.applyAll(ctx, owner, carried); err != nil {
 		return lease.Grant{}, nil, err
 	}
-	if _, slot := s.client.inProcess(); r.Session == "" {
+	if r.Session == "" {
 		if err := s.sync(ctx, carried); err != nil { // the grant of a brief lease waits for no record
 			return lease.Grant{}, nil, err
 		}
-		ctx = slot.Brief(ctx)
 	}
-	grant, said, err := s.acquire(ctx, owner, &events[last], r)
+	grant, said, err := s.acquire(s.Brief(ctx, r), owner, &events[last], r)
 	if err != nil { // any other grant has waited for all earlier records
 		err = cmp.Or(s.sync(ctx, carried), err)
 	}
 	return grant, protocol.EncodeReplies([]protocol.Reply{said}), err
+}
+
+// Brief returns a context with which the lease of a request is written only if it lasts, unless the request has a session.
+func (s *Server) Brief(ctx context.Context, r lease.Request) context.Context {
+	if r.Session != "" {
+		return ctx
+	}
+	_, slot := s.client.inProcess()
+	return slot.Brief(ctx)
 }
 
 func (s *Server) acquire(ctx context.Context, owner string, ev *protocol.Event, r lease.Request) (lease.Grant, protocol.Reply, error) {
