@@ -3,12 +3,17 @@ package controller
 import (
 	"context"
 	"errors"
+	"io"
 	"net/http"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"k8s.io/client-go/rest"
+
+	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/proxy"
@@ -85,4 +90,58 @@ func TestCatchUpDoesNotDependOnWatches(t *testing.T) {
 	if !login.Data["password"].Equal(secret.New("new")) {
 		t.Error("the store has the revoked password")
 	}
+}
+
+// A list of a large fleet is dear, so a watch that ends on time is continued. Any other is followed by a list of the latest version.
+func TestOnlyABrokenWatchCostsAList(t *testing.T) {
+	for name, c := range map[string]struct {
+		lasts   func(asked time.Duration) time.Duration
+		relists bool
+	}{
+		"on time": {func(asked time.Duration) time.Duration { return asked }, false},
+		"early":   {func(asked time.Duration) time.Duration { return asked / 2 }, true},
+		"never":   {func(time.Duration) time.Duration { return 24 * time.Hour }, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				api := &quietAPI{t: t, lasts: c.lasts}
+				s, err := New(Config{REST: &rest.Config{Host: "http://api.test", Transport: api}})
+				testenv.Check(t, err)
+				ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+				defer cancel()
+				s.objects.run(ctx)
+				lists, watches := api.lists.Load(), api.watches.Load()
+				if watches < 5 || c.relists && lists != watches || !c.relists && lists != 1 {
+					t.Errorf("%d lists and %d watches in an hour", lists, watches)
+				}
+			})
+		})
+	}
+}
+
+// quietAPI is an API server without Proxies.
+type quietAPI struct {
+	t              *testing.T
+	lasts          func(asked time.Duration) time.Duration // the length of a watch
+	lists, watches atomic.Int32
+}
+
+func (a *quietAPI) RoundTrip(r *http.Request) (*http.Response, error) {
+	answer := &http.Response{StatusCode: http.StatusOK, Header: http.Header{"Content-Type": {"application/json"}}}
+	if !watches(r) {
+		if a.lists.Add(1); r.URL.Query().Has("resourceVersion") {
+			a.t.Errorf("%s may be answered with old objects", r.URL)
+		}
+		answer.Body = io.NopCloser(strings.NewReader(`{"apiVersion":"crawl.example.com/v1alpha1","kind":"ProxyList","metadata":{"resourceVersion":"7"}}`))
+		return answer, nil
+	}
+	a.watches.Add(1)
+	asked, err := time.ParseDuration(r.URL.Query().Get("timeoutSeconds") + "s")
+	body, stream := io.Pipe()
+	answer.Body = body
+	go func() {
+		pause.For(r.Context(), a.lasts(asked))
+		_ = stream.Close()
+	}()
+	return answer, err
 }
