@@ -21,12 +21,13 @@ type round struct {
 	began  time.Time
 	end    func() // ends the context of run
 
+	listed    time.Time // when the list had arrived
 	due       time.Time // when the API server is to end the last watch; zero before the first
 	stopWatch func()    // releases the deadline of that watch
 }
 
-// run returns when the list fails, a watch breaks or ctx ends.
-func (r *round) run(ctx context.Context) {
+// run returns when the list fails, a watch breaks or ctx ends. It returns the time since the list, or 0 without one.
+func (r *round) run(ctx context.Context) (watched time.Duration) {
 	r.stopWatch = func() {}
 	defer func() { r.stopWatch() }()
 	client := plainLists{&cache.ListWatch{ListWithContextFunc: r.list, WatchFuncWithContext: r.watch}}
@@ -35,6 +36,10 @@ func (r *round) run(ctx context.Context) {
 	if err := reflector.ListAndWatchWithContext(ctx); errors.Is(err, errUnexpectedAnswer) { // requests that fail are logged where they are made
 		r.source.logFailure(ctx, err)
 	}
+	if r.listed.IsZero() {
+		return 0
+	}
+	return time.Since(r.listed)
 }
 
 // plainLists keeps a reflector from streaming its list through a watch, which may hang while lists are answered.
@@ -83,6 +88,7 @@ func (r *round) Replace(items []any, version string) error {
 		items[i] = s.keep(item.(runtime.Object))
 	}
 	s.failures.logResult(context.Background(), s.what, nil)
+	r.listed = time.Now()
 	defer s.endWhenWanted(r.began, r.end)
 	return s.replace(items, version, r.began)
 }

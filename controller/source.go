@@ -63,9 +63,9 @@ func (s *source) run(ctx context.Context) {
 	for delay := firstRelist; ctx.Err() == nil; delay = min(2*delay, lastRelist) {
 		began := time.Now()
 		waiting, stop := context.WithCancel(ctx)
-		(&round{source: s, began: began, end: stop}).run(waiting)
+		watched := (&round{source: s, began: began, end: stop}).run(waiting)
 		s.endWhenWanted(began, stop)
-		if time.Since(began) > 2*s.timeout {
+		if watched > lastRelist { // lists are then rare enough without a long delay, in which changes go unseen
 			delay = firstRelist
 		}
 		if s.behind() {

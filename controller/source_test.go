@@ -105,11 +105,7 @@ func TestOnlyABrokenWatchCostsAList(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				api := &quietAPI{t: t, lasts: c.lasts}
-				s, err := New(Config{REST: &rest.Config{Host: "http://api.test", Transport: api}})
-				testenv.Check(t, err)
-				ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
-				defer cancel()
-				s.objects.run(ctx)
+				api.follow(time.Hour)
 				lists, watches := api.lists.Load(), api.watches.Load()
 				if watches < 5 || c.relists && lists != watches || !c.relists && lists != 1 {
 					t.Errorf("%d lists and %d watches in an hour", lists, watches)
@@ -124,6 +120,15 @@ type quietAPI struct {
 	t              *testing.T
 	lasts          func(asked time.Duration) time.Duration // the length of a watch
 	lists, watches atomic.Int32
+}
+
+// follow runs the source of a store's Proxies for a time.
+func (a *quietAPI) follow(d time.Duration) {
+	s, err := New(Config{REST: &rest.Config{Host: "http://api.test", Transport: a}})
+	testenv.Check(a.t, err)
+	ctx, cancel := context.WithTimeout(a.t.Context(), d)
+	defer cancel()
+	s.objects.run(ctx)
 }
 
 func (a *quietAPI) RoundTrip(r *http.Request) (*http.Response, error) {
@@ -144,4 +149,26 @@ func (a *quietAPI) RoundTrip(r *http.Request) (*http.Response, error) {
 		_ = stream.Close()
 	}()
 	return answer, err
+}
+
+// A load balancer may end each connection after less than a minute. That is no failure to back off from.
+func TestWatchesThatAreCutRegularlyLeaveShortGaps(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const lasts = 20 * time.Second
+		api := &quietAPI{t: t, lasts: func(time.Duration) time.Duration { return lasts }}
+		api.follow(time.Hour)
+		if gap := time.Hour/time.Duration(api.watches.Load()) - lasts; gap > time.Second {
+			t.Errorf("after each watch, changes go unseen for %v", gap)
+		}
+	})
+}
+
+func TestWatchesThatBreakImmediatelyCostFewLists(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		api := &quietAPI{t: t, lasts: func(time.Duration) time.Duration { return 2 * time.Second }}
+		api.follow(time.Hour)
+		if n := api.lists.Load(); n > 240 {
+			t.Errorf("%d lists in an hour, want at most 240", n)
+		}
+	})
 }
