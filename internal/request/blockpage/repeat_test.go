@@ -114,3 +114,12 @@ func TestAnswersThatTheURLDecidesAreNotSuspectedInALongList(t *testing.T) {
 		}
 	}
 }
+
+func TestARedirectForAFifthOfTheURLsIsNotFrequent(t *testing.T) {
+	for seed := range 10 {
+		c := rotation{proxies: 50, odd: redirectTo("/consent"), isOdd: func(_, page int) bool { return isAmong(20, seed<<16+page) }}
+		if suspected := c.run(1000); len(suspected) > 0 {
+			t.Errorf("seed %d: %d proxies are suspected", seed, len(suspected))
+		}
+	}
+}

@@ -19,8 +19,8 @@ const (
 	answerMemory = 5 * time.Minute
 	// manyURLs is how many different URLs must get the same answer.
 	manyURLs = 8
-	// frequent and nearlyAll are shares of the answers.
-	frequent, nearlyAll = 0.25, 0.9
+	// usual is the share of the answers that one message or redirect may have at a healthy site, and nearlyAll that of a challenge.
+	usual, nearlyAll = 0.2, 0.9
 	// byChance is the probability below which a series is not taken for chance.
 	byChance = 1e-6
 	// looksPerSecond bounds the pages that are decompressed and read, whatever the traffic. A large one shows only which titles good
@@ -192,10 +192,16 @@ func (t *target) suspects(l Look, session bool) bool {
 		return true
 	case l.wording == innocent, l.fingerprint == t.login:
 		return !session && t.singlesOut(l.fingerprint)
-	case l.wording == alarming, l.wording == neutral && t.hasShare(l.fingerprint, frequent):
+	case l.wording == alarming, l.wording == neutral && t.isFrequent(l.fingerprint):
 		return true
 	}
 	return t.comesInSeries(l.fingerprint) || t.singlesOut(l.fingerprint)
+}
+
+// isFrequent reports whether an answer has more than the usual share, by more than chance explains.
+func (t *target) isFrequent(fingerprint uint64) bool {
+	const deviations = 4
+	return t.hasShare(fingerprint, usual+deviations*math.Sqrt(usual*(1-usual)/float64(len(t.answers))))
 }
 
 // hasShare reports whether at least a share of the answers are this one.
