@@ -28,6 +28,7 @@ func (v *Visit) beginHoldIfDue(now time.Time) {
 		return
 	}
 	first := refusals[0]
+	s.standing.beginHold(first.number[ofSite])
 	age := min(now.Sub(first.at), checkTime) // a cluster may reach far back, with pages in between
 	h := &hold{host: first.host, first: first.number[ofSite], since: s.attempts, began: now.Add(-age), started: now, next: now.Add(firstHold)}
 	if slices.ContainsFunc(refusals, func(r *refusal) bool { return r.host != first.host }) {
