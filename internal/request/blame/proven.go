@@ -68,7 +68,12 @@ func (st *standing) noteAnswer(a *address, refused bool) {
 
 // mayHaveBanned reports whether an address has had no page since the site has banned several others. A long list finds those only one by one.
 func (st *standing) mayHaveBanned(a *address) bool {
-	return st.bans() && st.reported-st.returned >= bannedAfter && a.lastPage <= st.since
+	return st.bans() && st.isUntested(a)
+}
+
+// isUntested is mayHaveBanned for a site whose refusals may still be those of a limit.
+func (st *standing) isUntested(a *address) bool {
+	return st.reported-st.returned >= bannedAfter && a.lastPage <= st.since
 }
 
 // confirms returns a refusal that is enough by itself, or nil.
@@ -96,6 +101,13 @@ func (s *site) seemsBanned(a *address) bool {
 		return true
 	}
 	return s.standing.mayHaveBanned(a) && s.served > s.standing.since
+}
+
+// isUnproven reports whether a refusal says nothing about its URL. A wave of bans looks like a limit until an address is refused twice, and
+// would use up the retries of a page by then. TestAWaveOfBansUsesUpNoRetries of internal/tests/yield fails without that.
+func (s *site) isUnproven(r *refusal) bool {
+	st := &s.standing
+	return (st.mayBan() && (r.address.served == 0 || r.banned)) || (!st.limited && st.isUntested(r.address) && s.served > st.since)
 }
 
 // isOfAddress reports whether a refusal says nothing about the site. Sites deny whole countries and networks from the start, so that needs no

@@ -91,7 +91,7 @@ func (v *Visit) Weigh(a Answer) Verdict {
 	}
 	r := v.addRefusal(a, now)
 	verdict = v.noteRefusal(r, a, now)
-	verdict.Unproven = v.site.standing.mayBan() && (r.address.served == 0 || r.banned) && !v.Session
+	verdict.Unproven = v.site.isUnproven(r) && !v.Session
 	verdict.Confirmed = v.adjustReach(a, verdict.Confirmed, now)
 	verdict.Compared = v.decides(a, now)
 	return verdict
