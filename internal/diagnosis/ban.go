@@ -23,6 +23,7 @@ type refusalRun struct {
 // recoveries is what a target has shown by serving refused addresses again.
 type recoveries struct {
 	last      time.Time
+	awaited   time.Time     // when it has last refused an address that it had served
 	longest   time.Duration // the greatest refusalRun.alone that a page has ended
 	longestAt time.Time
 }
@@ -64,10 +65,18 @@ func (r *recoveries) usualBlock(now time.Time) time.Duration {
 	return r.longest
 }
 
+// mayShareLimit reports whether the target has lately refused addresses that it serves. If all share that limit, it refuses new ones too.
+func (r *recoveries) mayShareLimit(now time.Time) bool {
+	return now.Sub(r.last) <= troubleMemory || now.Sub(r.awaited) <= longWindow
+}
+
 // noteRun applies a report to the run of its proxy.
 func (r *record) noteRun(p *pair, report lease.Report, now time.Time) {
 	if report.Outcome != lease.OK {
 		p.run.add(report, r.serving, now)
+		if p.run.count == 1 && p.wasServed() {
+			r.recoveries.awaited = now
+		}
 		return
 	}
 	r.recoveries.add(p.run, now)
@@ -81,7 +90,7 @@ func (r *record) noteRun(p *pair, report lease.Report, now time.Time) {
 // staysRefused reports whether the target refuses a proxy for longer than a limit would, and serves others. If no connection through the
 // proxy has ever reached the site, its vendor may as well be the cause.
 func (r *record) staysRefused(p *pair, now time.Time) bool {
-	if p.run.count < several || p.mayBeCutOff() {
+	if p.run.count < several || p.mayBeCutOff() || (!p.wasServed() && r.recoveries.mayShareLimit(now)) {
 		return false
 	}
 	return p.run.alone > max(longWindow, 2*r.recoveries.usualBlock(now))
@@ -92,7 +101,7 @@ func (r *record) shuns(p *pair, c Proxy, now time.Time) bool {
 	if p.run.count == 0 || p.run.asked || p.served[reported] || p.mayBeCutOff() {
 		return false
 	}
-	return c.Until.Sub(c.Since) >= longCooldown && r.serving.last.After(p.run.last) && now.Sub(r.recoveries.last) > longWindow
+	return c.Until.Sub(c.Since) >= longCooldown && r.serving.last.After(p.run.last) && !r.recoveries.mayShareLimit(now)
 }
 
 // mayBeCutOff reports whether the attempts of a proxy get no answer, and never had one.
