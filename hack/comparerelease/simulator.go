@@ -18,7 +18,6 @@ import (
 
 const (
 	simulatorPackage = "internal/tests/yield"
-	mocksPackage     = "internal/testbed/mocknet" // has the limiters and opponents of the simulator
 	resultsFolder    = "bin/compare-release"
 )
 
@@ -76,13 +75,10 @@ func export(ctx context.Context, commit, tree string) error {
 	if _, err := output(ctx, "git", "archive", "--output", tree+".tar", "--end-of-options", commit); err != nil {
 		return err
 	}
-	if _, err := output(ctx, "tar", "-xf", tree+".tar", "-C", tree, "--exclude", simulatorPackage, "--exclude", mocksPackage); err != nil {
+	if _, err := output(ctx, "tar", "-xf", tree+".tar", "-C", tree, "--exclude", simulatorPackage); err != nil {
 		return err
 	}
-	return errors.Join(
-		os.CopyFS(filepath.Join(tree, simulatorPackage), os.DirFS(simulatorPackage)),
-		os.CopyFS(filepath.Join(tree, mocksPackage), os.DirFS(mocksPackage)),
-	)
+	return os.CopyFS(filepath.Join(tree, simulatorPackage), os.DirFS(simulatorPackage))
 }
 
 // install moves a program to the folder of its results.

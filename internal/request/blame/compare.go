@@ -24,8 +24,7 @@ type scope struct{ caller, host, path digest }
 // page is an attempt that was served.
 type page struct {
 	scope
-	number  int
-	address *address
+	number int
 }
 
 // compare returns the refusals that are confirmed now that one of them is new or cleared.
@@ -36,7 +35,7 @@ func (s *site) compare(r *refusal, c *caller) []Refusal {
 	if (s.isOverrun(r.Kind) || s.hasDoubled()) && !s.isOfPart(s.refusals) {
 		return s.confirmAll(s.refusals)
 	}
-	own := s.ownCluster(r, c)
+	own := s.ownCluster(r.address, c)
 	if len(own) == 0 || s.isOfSection(own) {
 		return nil
 	}
@@ -83,7 +82,7 @@ func (s *site) servesMostSince(first *refusal) bool {
 // isOverrun reports whether the site has long given an answer to more attempts than chance explains, and no pace was tried yet. The refusals of a
 // limit on concurrent requests are too even to form a cluster. TestSteadyRefusalsGetOneSlowdown fails without it.
 func (s *site) isOverrun(answer classify.Kind) bool {
-	return s.confirmed == 0 && s.forgotten > 0 && !s.standing.bans() && s.totals.share(answer) > overrunShare
+	return s.confirmed == 0 && s.forgotten > 0 && s.totals.share(answer) > overrunShare
 }
 
 // hasDoubled reports whether the share of refusals at a pace is twice the lowest since the last confirmation. A pace that shortens may raise it
@@ -97,8 +96,7 @@ func (s *site) hasDoubled() bool {
 
 // ownCluster returns the latest refusals of one address, if the other addresses show that they are too many for chance. Sites ban or limit
 // single addresses while they serve the others. TestClusters fails without it.
-func (s *site) ownCluster(r *refusal, c *caller) []*refusal {
-	a := r.address
+func (s *site) ownCluster(a *address, c *caller) []*refusal {
 	before := s.chanceAtOthers(a)
 	open, doubt := a.since(a.settled, ofAddress), s.sensitivity()
 	if a.served == 0 {
@@ -114,7 +112,7 @@ func (s *site) ownCluster(r *refusal, c *caller) []*refusal {
 			return open[i:]
 		}
 	}
-	return s.standing.confirms(r)
+	return nil
 }
 
 // chanceAtOthers returns how often the other addresses are refused by chance. The attempts of the address must not pass for their pages, or else
@@ -131,10 +129,10 @@ func (s *site) chanceAtOthers(a *address) limit.Past {
 // isLong reports whether a series has too many different URLs for chance, or enough refusals that are confirmed already. A site that is down
 // refuses every URL. TestBlockThatRequestsExtendEnds in package route fails without it.
 func (s *site) isLong(series []*refusal, l level) bool {
-	if sampleOf(series, l, func(r *refusal) bool { return r.reported && !r.isOfAddress() }).Refusals >= confirmedSeries {
+	if sampleOf(series, l, func(r *refusal) bool { return r.reported && !r.deniesNewAddress() }).Refusals >= confirmedSeries {
 		return true
 	}
-	sample := sampleOf(series, l, func(r *refusal) bool { return !r.repeated && !r.isOfAddress() })
+	sample := sampleOf(series, l, func(r *refusal) bool { return !r.repeated && !r.deniesNewAddress() })
 	return sample.Refusals > 1 && limit.Slight.Excess(sample, s.numbers((*refusal).isChance).Before(series[0].number[ofSite]).Recent) > 1
 }
 
@@ -224,7 +222,7 @@ func (s *site) proves(within reach) bool {
 	for _, r := range s.refusals {
 		// A crawl that goes from folder to folder has not retried the refusals of the next one yet.
 		mayBeLimited := !within.has(r.scope) && r.isThrottled() && !r.ofURL
-		if (r.cleared || mayBeLimited) && !r.isOfAddress() {
+		if (r.cleared || mayBeLimited) && !r.deniesNewAddress() {
 			refusals.add(within.has(r.scope), false)
 		}
 	}
@@ -257,7 +255,7 @@ func (s *site) belongsToLimit(r *refusal, scout, excused bool) bool {
 	switch {
 	case scout && s.showsLimit(r.Kind), s.countsDown(r):
 		return true
-	case r.number[ofSite] <= s.confirmed && !r.isOfAddress(): // it was under way when its cluster was confirmed
+	case r.number[ofSite] <= s.confirmed && !r.deniesNewAddress(): // it was under way when its cluster was confirmed
 		return true
 	}
 	badURL := excused || r.repeated && s.badURLs
