@@ -105,7 +105,9 @@ func differences(a, b fields) (paths []string) {
 
 // withStoredShape returns a spec for an edit in place, which keeps the member's instance even if its shape was altered.
 func (m *member) withStoredShape(s proxy.Spec) proxy.Spec {
-	s.Provider, s.Placement, s.Port = m.stored.Provider, m.stored.Placement, m.stored.Port
+	s.Provider = m.stored.Provider
+	s.Placement = m.stored.Placement
+	s.Port = m.stored.Port
 	s.CloudInit, s.Credentials = m.stored.CloudInit, m.stored.Credentials
 	return s
 }
