@@ -120,6 +120,7 @@ func (m *Memory) resolveOrEnqueue(r *request, probe probeWait) (acquireResult, *
 	case r.Wait > 0 && !m.isFutile(r, refusal, now):
 		rule := m.rules.of(r.key)
 		rule.stats.Waits++
+		r.Prefer = nil // The requests of a queue are alike.
 		w := m.waiting.addRequest(r, r.Stay > 0 || rule.limitsProxies() || m.throttle.hasRefused(r.key) || m.index.Fallbacks() > 0, now)
 		m.watchSession(w.queue)
 		if m.config.Probe != nil {
@@ -286,6 +287,9 @@ func (m *Memory) chooseAtLevel(r *request, fallback bool, now time.Time) ([]*mem
 // preferred returns the proxy that the session of a request gets at a level, or a refusal that makes it wait for its proxy, or neither.
 func (m *Memory) preferred(r *request, fallback bool, now time.Time) (*index.Node[*member], *NoMatch) {
 	s := m.sessions.of(r)
+	if s == nil && r.Follows == "" {
+		return r.firstFree(m.index, fallback, now), nil
+	}
 	if s == nil {
 		return r.followed(m.leases.find(r.Follows), m.members, fallback, now)
 	}

@@ -249,6 +249,13 @@ func (m *Memory) repeatOf(target string) string {
 	return string(cmp.Or(m.rules.of(targetKey(target)).Repeat, RepeatDefault))
 }
 
+func (m *Memory) hasNewSession(lease string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	h := m.leases.findOpen(lease)
+	return h != nil && h.session != nil && h.session.unserved
+}
+
 func (m *Memory) loadReach(target, part string) string {
 	m.mu.Lock()
 	defer m.mu.Unlock()

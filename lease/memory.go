@@ -109,6 +109,7 @@ func NewMemory(c Config) (*Memory, error) {
 	m.activity = activity{tell: m.config.Active, always: c.Confirm == nil}
 	m.stale = staleTable{config: &m.config, rules: &m.rules, members: m.members, index: m.index, touched: &m.touched, waiting: &m.waiting, locked: m.locked}
 	m.history.Repeat = m.repeatOf
+	m.history.NewSession = m.hasNewSession
 	m.history.LoadReach = m.loadReach
 	m.history.SaveReach = m.saveReach
 	m.history.EndCaution = m.endCaution

@@ -158,7 +158,7 @@ func (m *Memory) reportOnTarget(p *member, t *slot, r report, now time.Time) {
 		m.notePage(t, r.key, now)
 		if p != nil {
 			m.throttle.usage.uncountIdle(t.open)
-			m.sessions.follow(t.open, now)
+			m.sessions.served(t.open, now)
 			m.sessions.exitServed(t, r.key, now)
 		}
 		return

@@ -68,6 +68,16 @@ func (r *request) followed(earlier *slot, members memberTable, fallback bool, no
 	return &p.node, nil
 }
 
+// firstFree returns the first proxy of Prefer that the request may have now, or nil.
+func (r *request) firstFree(x *index.Index[*member], fallback bool, now time.Time) *index.Node[*member] {
+	for _, name := range r.Prefer {
+		if p := x.Named(name); p.isAt(fallback) && p.suits(r, now) {
+			return &p.node
+		}
+	}
+	return nil
+}
+
 // countryOn returns the country that a request puts into the login of a proxy, or "".
 func (r *request) countryOn(c *Candidate) string {
 	if !c.Endpoint.Rotating || c.Attributes[index.Country] != index.AnyCountry {
@@ -91,6 +101,7 @@ type grantedRequest struct {
 func (t requestTable) add(a *grantedRequest) {
 	a.Selector = maps.Clone(a.Selector)                                           // The caller may change its map.
 	a.Exclude, a.Spread, a.Stay, a.Fallback, a.Follows = nil, false, 0, false, "" // These matter only until the grant.
+	a.Prefer = nil
 	a.Client = ""
 	a.Owner = ""
 	a.Attempt = 0

@@ -24,6 +24,7 @@ type session struct {
 	successor       *session      // in the first session of a name, the further one that was used last, or nil
 	leases          int           // the number of its open leases
 	recurring       bool          // it was asked for more than once, or has kept a lease for longUse
+	unserved        bool          // this store has created it, and has had no success for it; not logged
 	loggedRecurring bool          // the same according to the log
 	unused          *list.Element // in one of sessionTable.unused, while it has no leases
 }

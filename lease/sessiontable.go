@@ -90,7 +90,7 @@ func (t *sessionTable) ensure(r *request) *session {
 		return found
 	}
 	name := strings.Clone(r.Session) // It may be part of a longer text.
-	s := &session{id: name, name: name, selector: selectorDigest(r.Selector)}
+	s := &session{id: name, name: name, selector: selectorDigest(r.Selector), unserved: found == nil}
 	if found != nil {
 		s.id += selectorMark + s.selector
 		s.key = found.key
@@ -145,6 +145,14 @@ func (t *sessionTable) follow(h *held, now time.Time) {
 	h.detour = false
 	t.move(h.session, h)
 	t.extend(h.session, h.transient, now)
+}
+
+// served takes the success of a lease, which may be nil.
+func (t *sessionTable) served(h *held, now time.Time) {
+	if h != nil && h.session != nil {
+		h.session.unserved = false
+	}
+	t.follow(h, now)
 }
 
 // undoJoin restores the state of a session before a lease, unless a later lease has joined it.

@@ -111,6 +111,9 @@ type Request struct {
 	// request waits for the pace of that proxy, and takes another after any other obstacle. A session takes precedence. A store may
 	// ignore it. Defaults to none.
 	Follows string
+	// Prefer lists proxies by [Endpoint.FullName]. A request for one lease gets the first that is free immediately, or else the choice of
+	// the policy. A session and Follows take precedence. A store may ignore it, and remote ones do. Defaults to none.
+	Prefer []string `json:"-"`
 	// Client names the crawler that asks. Clients that wait for the same target take turns, so that one with many requests does not
 	// starve the others. A store may ignore it. Defaults to one unnamed client, or over the API to the name of the token.
 	Client string

@@ -119,7 +119,10 @@ func (t *throttle) served(p *member, by *slot, r report, now time.Time) (lag tim
 		r.Quota = Quota{}
 	}
 	result := t.paces.Served(v, r.Took, pace.Stated(r.Quota))
-	if result.Reopened && !p.candidate.Fallback {
+	if u := p.usage[r.key]; result.Scouts && u != nil {
+		t.usage.adjust(u, rule, t.limits(p, r.key, rule, now).interval, now)
+	}
+	if (result.Reopened || result.Scouts) && !p.candidate.Fallback {
 		t.rates.shorten(r.key, t.limits(p, r.key, rule, now).rate, now)
 	}
 	if result.Counted {

@@ -18,6 +18,7 @@ import (
 
 const (
 	simulatorPackage = "internal/tests/yield"
+	mocksPackage     = "internal/testbed/mocknet" // has the limiters and opponents of the simulator
 	resultsFolder    = "bin/compare-release"
 )
 
@@ -75,10 +76,13 @@ func export(ctx context.Context, commit, tree string) error {
 	if _, err := output(ctx, "git", "archive", "--output", tree+".tar", "--end-of-options", commit); err != nil {
 		return err
 	}
-	if _, err := output(ctx, "tar", "-xf", tree+".tar", "-C", tree, "--exclude", simulatorPackage); err != nil {
+	if _, err := output(ctx, "tar", "-xf", tree+".tar", "-C", tree, "--exclude", simulatorPackage, "--exclude", mocksPackage); err != nil {
 		return err
 	}
-	return os.CopyFS(filepath.Join(tree, simulatorPackage), os.DirFS(simulatorPackage))
+	return errors.Join(
+		os.CopyFS(filepath.Join(tree, simulatorPackage), os.DirFS(simulatorPackage)),
+		os.CopyFS(filepath.Join(tree, mocksPackage), os.DirFS(mocksPackage)),
+	)
 }
 
 // install moves a program to the folder of its results.

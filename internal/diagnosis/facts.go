@@ -29,7 +29,8 @@ type Facts struct {
 	Healthy, Cooling int
 	// Used counts the proxies that had a request in the last minute, and Tunneling those of them that carry tunnels.
 	Used, Tunneling int
-	// Banned are the proxies in the long cooldown of a ban. Unreached are the healthy ones that do not get through.
+	// Banned are the proxies in the long cooldown of a ban, and those that stay refused while others are served.
+	// Unreached are the healthy ones that do not get through.
 	Banned, Unreached []Proxy
 	// Flaky are the proxies that have had an answer after a failure in the last minute, by name.
 	Flaky []Proxy

@@ -122,11 +122,17 @@ func (f *Facts) addCooldowns(c *cooldowns, j *Journal) {
 	for i, p := range f.Unreached {
 		unreached[p.Name] = i
 	}
+	recorded := f.Banned
 	f.Banned = c.proxies[:0]
+	refused := map[string]bool{} // a proxy may have a backoff for each part of the target
 	for i, p := range c.proxies {
-		past := j.pastOf(f.Target, p.Name)
-		p.Served = past.served != [witnesses]bool{}
+		past, staysRefused := j.pastOf(f.Target, p, f.Now)
+		p.Served = past.wasServed()
 		switch at, known := unreached[p.Name]; {
+		case refused[p.Name]:
+		case staysRefused:
+			refused[p.Name] = true
+			f.Banned = append(f.Banned, p)
 		case known:
 			if p.Until.After(f.Unreached[at].Until) {
 				f.Unreached[at].Until = p.Until
@@ -138,6 +144,19 @@ func (f *Facts) addCooldowns(c *cooldowns, j *Journal) {
 			f.Banned = append(f.Banned, p)
 		}
 	}
+	f.addRefused(recorded, refused)
+}
+
+// addRefused adds the proxies that stay refused and are in no cooldown. listed has the others. A ban that drops connections is no failure to
+// reach the site as well.
+func (f *Facts) addRefused(all []Proxy, listed map[string]bool) {
+	for _, p := range all {
+		if !listed[p.Name] {
+			listed[p.Name] = true
+			f.Banned = append(f.Banned, p)
+		}
+	}
+	f.Unreached = slices.DeleteFunc(f.Unreached, func(p Proxy) bool { return listed[p.Name] })
 }
 
 func isBan(p Proxy, outcome lease.Outcome, past pair) bool {

@@ -105,11 +105,12 @@ func (j *Journal) Granted(target string, proxy *lease.Candidate) {
 
 // Reported implements [lease.Observer].
 func (j *Journal) Reported(proxy *lease.Candidate, report lease.Report, sent time.Time) {
-	if report.Outcome == lease.Unreachable {
-		return // the cooldown shows it
-	}
 	j.update(report.Target, func(r *record, now time.Time) {
 		p, t, ok := r.pair(proxy.Key, now), r.current(), report.Outcome == lease.OK
+		r.noteRun(p, report, now)
+		if report.Outcome == lease.Unreachable {
+			return // the cooldown shows it
+		}
 		asset := strings.HasPrefix(report.Part, limit.AssetPart)
 		r.limitsAssets = r.limitsAssets || (asset && !ok)
 		if !proxy.Endpoint.Rotating && (!asset || r.limitsAssets) { // assets without a limit would hide that of the pages
@@ -202,14 +203,15 @@ func (j *Journal) facts(now time.Time) map[string]*Facts {
 	return all
 }
 
-// pastOf returns what is known about a proxy at a target, or the zero value.
-func (j *Journal) pastOf(target, proxy string) pair {
+// pastOf returns what is known about the proxy of a cooldown at its target, or the zero value, and whether that shows a ban.
+func (j *Journal) pastOf(target string, c Proxy, now time.Time) (past pair, banned bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if e := j.targets[target]; e != nil {
-		if p := e.Value.(*record).proxies[proxy]; p != nil {
-			return *p
+		r := e.Value.(*record)
+		if p := r.proxies[c.Name]; p != nil {
+			return *p, r.staysRefused(p, now) || r.shuns(p, c, now)
 		}
 	}
-	return pair{}
+	return pair{}, false
 }

@@ -2,6 +2,7 @@ package diagnosis
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/proxyfleet/fleet/traffic"
@@ -136,17 +137,14 @@ func (f *Facts) banned() finding {
 	if n == 0 || f.Minute.requests() == 0 && f.usable() > 0 {
 		return finding{}
 	}
-	served, next := 0, f.Banned[0].Until
+	served := 0
 	for _, p := range f.Banned {
 		if p.Served {
 			served++
 		}
-		if p.Until.Before(next) {
-			next = p.Until
-		}
 	}
 	one := found(traffic.Slowed, "banned", fmt.Sprintf("%s has banned %d of %s", f.site(), n, count(max(n, f.Healthy), "proxy", "proxies")),
-		fmt.Sprintf("In cooldown: %s. The next cooldown ends in %s.", names(f.Banned), span(next.Sub(f.Now))),
+		f.banEvidence(),
 		"If too few proxies remain, replace those that stay banned."+hintCooldowns)
 	if f.usable() == 0 {
 		one.state, one.Cause = traffic.Failing, "No usable proxies remain for "+f.site()
@@ -156,4 +154,13 @@ func (f *Facts) banned() finding {
 		one.Remedy = "Set " + f.anInterval() + " in the target's rule to crawl more slowly: at this rate, new proxies may be banned too." + hintClear
 	}
 	return one
+}
+
+// banEvidence names the banned proxies. Those without a cooldown are about to be tried again.
+func (f *Facts) banEvidence() string {
+	next := slices.MinFunc(f.Banned, func(a, b Proxy) int { return a.Until.Compare(b.Until) }).Until
+	if next.IsZero() {
+		return fmt.Sprintf("It keeps refusing %s. The fleet tries again after each cooldown.", names(f.Banned))
+	}
+	return fmt.Sprintf("In cooldown: %s. The next cooldown ends in %s.", names(f.Banned), span(next.Sub(f.Now)))
 }

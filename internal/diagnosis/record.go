@@ -41,6 +41,8 @@ type record struct {
 
 	proxies      map[string]*pair
 	lastAnswer   time.Time
+	serving      serving
+	recoveries   recoveries
 	unanswered   int64     // attempts since then
 	reopened     time.Time // the end of the last outage
 	series       [witnesses]Series
@@ -74,6 +76,7 @@ type pair struct {
 	detected       bool // its latest reported refusal was, so that a short cooldown is a rest
 	served         [witnesses]bool
 	refusedIn      [witnesses]int // the number of the last series with it, plus one
+	run            refusalRun
 	statuses       statusCount
 	refusedBy      string // the Inspected.Host for which it counts
 
@@ -300,9 +303,16 @@ func (r *record) addProxies(f *Facts) {
 			f.Flaky = append(f.Flaky, Proxy{Name: name})
 		}
 		f.MayRotate = f.MayRotate || p.mayRotate
-		lasting := p.failures >= several && p.outdone || p.failures > 0 && p.until.Sub(r.lastAnswer) >= silence
-		if lasting && f.Now.Sub(p.until) <= troubleMemory {
+		if f.Now.Sub(p.run.last) <= troubleMemory && r.staysRefused(p, f.Now) {
+			f.Banned = append(f.Banned, Proxy{Name: name, Since: p.run.first, Served: p.wasServed()})
+		}
+		if r.isUnreached(p, f.Now) {
 			f.Unreached = append(f.Unreached, Proxy{Name: name, Since: p.since, Served: p.reached})
 		}
 	}
+}
+
+func (r *record) isUnreached(p *pair, now time.Time) bool {
+	lasting := p.failures >= several && p.outdone || p.failures > 0 && p.until.Sub(r.lastAnswer) >= silence
+	return lasting && now.Sub(p.until) <= troubleMemory
 }

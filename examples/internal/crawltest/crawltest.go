@@ -24,7 +24,7 @@ const pages = 300
 // Trial is a site and a fleet. The fleet is the program of the quickstart, with Managed and External proxies.
 //
 // During the crawl, one proxy of each kind is banned, two are killed, one is deleted, one is rate-limited, one gets a CAPTCHA, and
-// two are added.
+// two are added. Then two more are banned together.
 type Trial struct {
 	t      testing.TB
 	ctx    context.Context // ends with the test
@@ -70,7 +70,7 @@ func (r *Trial) declare(made ...string) string {
 kind: FleetConfiguration
 healthCheck: {url: %q, interval: 1s, timeout: 5s, failureThreshold: 60} # a crawler finds a killed proxy before the probes do
 targets:
-- {name: "*", blockedText: "Are you human?", policy: spread} # the default would leave out proxies that are slow on a busy machine
+- {name: "*", blockedText: "Are you human?"}
 providers:
 - name: here
   type: local
@@ -143,24 +143,27 @@ func (r *Trial) addresses() map[string]string {
 	return found
 }
 
-// plan schedules the bans, failures and additions of proxies. They come one at a time, because the fleet may take a burst of refusals
-// for a rate limit or for bad URLs, and lose pages. The crawl TestStalls/ban-wave of internal/tests/yield measures the slowdown.
+// plan schedules the bans, failures and additions of proxies.
 func (r *Trial) plan() {
 	made := r.addresses()
 	s := r.site
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.events[15] = func() { r.own["old-1"].Kill() }
 	s.events[30] = func() { s.banned[made["made-1"]] = http.StatusForbidden }
-	s.events[60] = func() { r.declare("made-1", "made-3", "made-4") } // made-2 is no more
-	s.events[80] = func() {
+	s.events[60] = func() { r.own["old-1"].Kill() }
+	s.events[90] = func() { s.banned[made["old-2"]] = http.StatusTooManyRequests }
+	s.events[120] = func() { r.declare("made-1", "made-3", "made-4") } // made-2 is no more
+	s.events[150] = func() { s.banned[made["made-3"]] = captcha }
+	s.events[180] = func() {
 		r.start("new-1")
 		r.declare("made-1", "made-3", "made-4", "new-2")
 		r.await("new-1", "new-2")
+		for name, address := range r.addresses() {
+			if name == "old-3" || name == "made-4" { // so that the new proxies get requests
+				s.banned[address] = http.StatusForbidden
+			}
+		}
 	}
-	s.events[110] = func() { s.banned[made["made-3"]] = captcha }
-	s.events[140] = func() { s.banned[made["old-3"]] = http.StatusForbidden }
-	s.events[180] = func() { s.banned[made["old-2"]] = http.StatusTooManyRequests }
 	s.events[240] = func() { r.own["old-4"].Kill() }
 }
 

@@ -21,6 +21,7 @@
 //   - A caller is a client as a site can tell it from others: by key, cookies, User-Agent or sticky session.
 //   - A series is the refusals that no page has followed. A cluster is refusals that are too close together for chance.
 //   - A refusal is cleared once its URL has been served, and confirmed once it is blamed on its address and reported.
+//   - An address is proven while its last answer is a page (proven.go).
 //   - A hold keeps back the requests of a site or a caller, and lets single ones pass to find the cause.
 //   - A bar keeps one URL or one caller from one proxy for a time.
 //

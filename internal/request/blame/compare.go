@@ -24,7 +24,8 @@ type scope struct{ caller, host, path digest }
 // page is an attempt that was served.
 type page struct {
 	scope
-	number int
+	number  int
+	address *address
 }
 
 // compare returns the refusals that are confirmed now that one of them is new or cleared.
@@ -35,7 +36,7 @@ func (s *site) compare(r *refusal, c *caller) []Refusal {
 	if (s.isOverrun(r.Kind) || s.hasDoubled()) && !s.isOfPart(s.refusals) {
 		return s.confirmAll(s.refusals)
 	}
-	own := s.ownCluster(r.address, c)
+	own := s.ownCluster(r, c)
 	if len(own) == 0 || s.isOfSection(own) {
 		return nil
 	}
@@ -82,7 +83,7 @@ func (s *site) servesMostSince(first *refusal) bool {
 // isOverrun reports whether the site has long given an answer to more attempts than chance explains, and no pace was tried yet. The refusals of a
 // limit on concurrent requests are too even to form a cluster. TestSteadyRefusalsGetOneSlowdown fails without it.
 func (s *site) isOverrun(answer classify.Kind) bool {
-	return s.confirmed == 0 && s.forgotten > 0 && s.totals.share(answer) > overrunShare
+	return s.confirmed == 0 && s.forgotten > 0 && !s.standing.bans() && s.totals.share(answer) > overrunShare
 }
 
 // hasDoubled reports whether the share of refusals at a pace is twice the lowest since the last confirmation. A pace that shortens may raise it
@@ -96,7 +97,8 @@ func (s *site) hasDoubled() bool {
 
 // ownCluster returns the latest refusals of one address, if the other addresses show that they are too many for chance. Sites ban or limit
 // single addresses while they serve the others. TestClusters fails without it.
-func (s *site) ownCluster(a *address, c *caller) []*refusal {
+func (s *site) ownCluster(r *refusal, c *caller) []*refusal {
+	a := r.address
 	before := s.chanceAtOthers(a)
 	open, doubt := a.since(a.settled, ofAddress), s.sensitivity()
 	if a.served == 0 {
@@ -112,7 +114,7 @@ func (s *site) ownCluster(a *address, c *caller) []*refusal {
 			return open[i:]
 		}
 	}
-	return nil
+	return s.standing.confirms(r)
 }
 
 // chanceAtOthers returns how often the other addresses are refused by chance. The attempts of the address must not pass for their pages, or else
@@ -129,10 +131,10 @@ func (s *site) chanceAtOthers(a *address) limit.Past {
 // isLong reports whether a series has too many different URLs for chance, or enough refusals that are confirmed already. A site that is down
 // refuses every URL. TestBlockThatRequestsExtendEnds in package route fails without it.
 func (s *site) isLong(series []*refusal, l level) bool {
-	if sampleOf(series, l, func(r *refusal) bool { return r.reported && !r.deniesNewAddress() }).Refusals >= confirmedSeries {
+	if sampleOf(series, l, func(r *refusal) bool { return r.reported && !r.isOfAddress() }).Refusals >= confirmedSeries {
 		return true
 	}
-	sample := sampleOf(series, l, func(r *refusal) bool { return !r.repeated && !r.deniesNewAddress() })
+	sample := sampleOf(series, l, func(r *refusal) bool { return !r.repeated && !r.isOfAddress() })
 	return sample.Refusals > 1 && limit.Slight.Excess(sample, s.numbers((*refusal).isChance).Before(series[0].number[ofSite]).Recent) > 1
 }
 
@@ -222,7 +224,7 @@ func (s *site) proves(within reach) bool {
 	for _, r := range s.refusals {
 		// A crawl that goes from folder to folder has not retried the refusals of the next one yet.
 		mayBeLimited := !within.has(r.scope) && r.isThrottled() && !r.ofURL
-		if (r.cleared || mayBeLimited) && !r.deniesNewAddress() {
+		if (r.cleared || mayBeLimited) && !r.isOfAddress() {
 			refusals.add(within.has(r.scope), false)
 		}
 	}
@@ -255,7 +257,7 @@ func (s *site) belongsToLimit(r *refusal, scout, excused bool) bool {
 	switch {
 	case scout && s.showsLimit(r.Kind), s.countsDown(r):
 		return true
-	case r.number[ofSite] <= s.confirmed && !r.deniesNewAddress(): // it was under way when its cluster was confirmed
+	case r.number[ofSite] <= s.confirmed && !r.isOfAddress(): // it was under way when its cluster was confirmed
 		return true
 	}
 	badURL := excused || r.repeated && s.badURLs

@@ -91,7 +91,7 @@ func (h *History) Page(target, url string) (p Page) {
 
 // Visit returns the history of a caller's request. What one caller gets for a URL says nothing about another.
 func (h *History) Visit(p Place, c Caller) (v *Visit) {
-	v = &Visit{Caller: c, targetName: p.Target, home: p.Home, asset: p.Asset, client: h.digest(c.Client, c.Process)}
+	v = &Visit{Caller: c, targetName: p.Target, home: p.Home, asset: p.Asset, once: p.Once, client: h.digest(c.Client, c.Process)}
 	name := cmp.Or(c.Keys, c.Client) // clients with one key share its limits
 	v.scope = scope{h.digest(p.Target, name, c.Details), stableDigest(p.Target, p.Host), stableDigest(p.Host, p.Section)}
 	v.Page = Page{h: h, url: h.digest(p.URL) ^ v.caller}

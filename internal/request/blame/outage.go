@@ -28,6 +28,7 @@ func (v *Visit) beginHoldIfDue(now time.Time) {
 		return
 	}
 	first := refusals[0]
+	s.standing.beginHold(first.number[ofSite])
 	age := min(now.Sub(first.at), checkTime) // a cluster may reach far back, with pages in between
 	h := &hold{host: first.host, first: first.number[ofSite], since: s.attempts, began: now.Add(-age), started: now, next: now.Add(firstHold)}
 	if slices.ContainsFunc(refusals, func(r *refusal) bool { return r.host != first.host }) {
@@ -99,7 +100,7 @@ func (v *Visit) notePassed(h *subject, l level, a Answer, now time.Time) Verdict
 		series := h.suspected()
 		h.hold = nil
 		return Verdict{Confirmed: v.site.confirmAll(series)}
-	case !v.mayCheck(a), !h.hold.tested.IsZero(): // a further canary request would say no more than the first
+	case !v.mayCheck(a), !h.hold.tested.IsZero() && c.sent.After(c.lastPage): // a further canary request would say no more than the last
 		return v.applyCause(h, l, a, classify.None, now)
 	case now.Before(c.misleading):
 		return v.applyCause(h, l, a, a.Kind, now)

@@ -38,6 +38,7 @@ type site struct {
 	interval        time.Duration // at which its last refusal has come
 	initialInterval time.Duration // that before any confirmation, which is a rule's or was learned elsewhere
 
+	standing         standing
 	assets           joinedAssets
 	canary           canary
 	caution          caution
@@ -50,6 +51,10 @@ type site struct {
 // address is what a target has answered one proxy lately.
 type address struct {
 	tally
+	proxy      string
+	standing   *standing     // of its site
+	lastPage   int           // the number at the site of its latest page
+	turn       int           // the value of standing.turns at its last turn
 	reported   bool          // a refusal was confirmed, and no later attempt was served
 	dropped    bool          // its latest attempt has ended without an answer
 	usual      time.Duration // 0 while unknown
@@ -169,7 +174,7 @@ func (s *site) confirm(refusals []*refusal) (all []Refusal) {
 func (s *site) confirmAll(cluster []*refusal) []Refusal {
 	limited := slices.ContainsFunc(cluster, func(r *refusal) bool { return r.cleared && r.Kind == classify.Limited })
 	cluster = slices.DeleteFunc(slices.Clone(cluster), func(r *refusal) bool {
-		return r.deniesNewAddress() || (limited && r.Kind == classify.Forbidden && !r.cleared) // a private URL amid the 429s of a limit
+		return r.isOfAddress() || (limited && r.Kind == classify.Forbidden && !r.cleared) // a private URL amid the 429s of a limit
 	})
 	// If a slowdown has helped before, only the first refusal is unproven, unless that would leave no record of the site's chance.
 	trusted := s.slowdownHelped && len(cluster) < maxRefusals
@@ -198,7 +203,7 @@ func (s *site) beginProof(cluster []*refusal) {
 // No address backs off for the Retry-After of a key or of a 503. TestClusters fails without it.
 func (s *site) confirmOutage(series []*refusal, ofKey bool) (all []Refusal) {
 	for _, r := range series {
-		if r.reported || r.deniesNewAddress() {
+		if r.reported || r.isOfAddress() {
 			continue
 		}
 		confirmed := r.confirm()

@@ -61,6 +61,8 @@ type refusal struct {
 	shared   bool // another address has been refused the URL too
 	ofURL    bool // the URL seems to be the cause
 	cleared  bool // the URL is not the cause
+	again    bool // the last answer of its address was a refusal too
+	banned   bool // the result of site.seemsBanned
 	reported bool
 	unproven bool // it is reported as part of a cluster, and slowing down has not helped yet
 
@@ -71,6 +73,9 @@ type refusal struct {
 // confirm marks the refusal as reported, and returns the report. The next refusal of its address needs no comparison.
 func (r *refusal) confirm() Refusal {
 	r.reported = true
+	if !r.address.reported {
+		r.address.standing.reported++
+	}
 	r.address.reported, r.address.settled = true, r.address.attempts
 	return r.report()
 }
@@ -87,13 +92,10 @@ func (r *refusal) report() Refusal {
 // isThrottled reports whether it is an answer that rate limiters give.
 func (r Refusal) isThrottled() bool { return r.Kind == classify.Limited || r.Overloaded }
 
-// deniesNewAddress reports whether it is the denial of an address that was never served. Sites block whole countries and networks from the
-// start, which says nothing about any other address. TestBlockedNewAddressesAreNoSteadyLimit fails without it.
-func (r *refusal) deniesNewAddress() bool { return r.address.served == 0 && r.Kind.Denies() }
-
-// isChance reports whether it counts towards the random refusals that the site has at any pace.
+// isChance reports whether it counts towards the random refusals that the site has at any pace. In a long list, most of those are the first of
+// a new address. The crawl TestBans/noise-p300 fails without that.
 func (r *refusal) isChance() bool {
-	return (!r.repeated || r.cleared) && (!r.reported || r.unproven) && !r.deniesNewAddress()
+	return (!r.repeated || r.cleared) && (!r.reported || r.unproven) && !(r.isOfAddress() && (r.Kind.Denies() || r.again || r.banned))
 }
 
 // tally counts the attempts at one level, and keeps their latest refusals.

@@ -34,6 +34,8 @@ type Place struct {
 	Home bool
 	// Asset reports whether it is an image, a script, a style or a font.
 	Asset bool
+	// Once reports whether the method forbids a retry.
+	Once bool
 }
 
 // Visit is the part of a history that concerns one HTTP request. Unlike a tunnel, it has a caller, and shows how the site answers.
@@ -46,6 +48,8 @@ type Visit struct {
 	client     digest
 	home       bool
 	asset      bool
+	once       bool
+	begun      int // the attempts
 	site       *site
 	who        *caller   // what the site has answered its caller
 	underWay   int       // the attempts that have begun, and are not weighed yet
@@ -55,7 +59,9 @@ type Visit struct {
 }
 
 func (v *Visit) address(proxy string, now time.Time) *address {
-	return fetch(&v.h.addresses, proxyKey{proxy, v.site.id}, now)
+	a := fetch(&v.h.addresses, proxyKey{proxy, v.site.id}, now)
+	a.proxy, a.standing = proxy, &v.site.standing
+	return a
 }
 
 // Advise returns the advice for a new request.
@@ -203,10 +209,12 @@ func (v *Visit) Begin(proxy string, rotating bool) (n Number, patience time.Dura
 	now := v.lock()
 	defer v.unlock()
 	v.underWay++
+	v.begun++
 	a := v.address(proxy, now)
 	if !rotating { // its next exit is another one, so there is nothing to compare
 		v.site.attempts++
 		a.attempts++
+		v.site.standing.takeTurn(a)
 		v.who.attempts++
 		n = Number{v.site.attempts, a.attempts, v.who.attempts}
 		if s := v.site; now.Sub(s.confirmedAt) < firstHold { // the new pace holds only from an address's next request on

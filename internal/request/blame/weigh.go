@@ -53,6 +53,8 @@ type Verdict struct {
 	Held bool
 	// Final reports whether the client should get the answer, without another attempt.
 	Final bool
+	// Unproven reports whether the address is probably banned, so that its refusal says nothing about the URL.
+	Unproven bool
 	// Check is a request to send through the same proxy immediately, if any. The caller passes the result to [Visit.Checked].
 	Check Canary
 }
@@ -87,7 +89,9 @@ func (v *Visit) Weigh(a Answer) Verdict {
 		v.bar(a, now)
 		return Verdict{Compared: true, Final: true}
 	}
-	verdict = v.noteRefusal(v.addRefusal(a, now), a, now)
+	r := v.addRefusal(a, now)
+	verdict = v.noteRefusal(r, a, now)
+	verdict.Unproven = v.site.isUnproven(r) && !v.Session
 	verdict.Confirmed = v.adjustReach(a, verdict.Confirmed, now)
 	verdict.Compared = v.decides(a, now)
 	return verdict
@@ -143,6 +147,8 @@ func (v *Visit) notePage(a Answer, now time.Time) []Refusal {
 	v.reviewCanary(cleared, now)
 	confirmed := v.addRetryAfter(cleared, now)
 	confirmed = append(confirmed, v.endHoldAfterPage(a, len(cleared) > 0)...)
+	s.standing.noteAnswer(at, false)
+	s.standing.notePage(at, cleared, s.series(ofSite))
 	v.countPage(at, a.Number)
 	s.totals.addPage(cleared)
 	s.reviewSlowdown()
@@ -175,16 +181,18 @@ func (v *Visit) addRetryAfter(cleared []*refusal, now time.Time) (again []Refusa
 // countPage adds a page to the tallies.
 func (v *Visit) countPage(at *address, n Number) {
 	s, c := v.site, v.who
-	if n[ofAddress] > at.settled { // the address is served again after its backoff
+	if n[ofAddress] > at.settled && at.reported { // the address is served again after its backoff
 		at.reported = false
+		s.standing.returned++
 	}
 	s.served = max(s.served, n[ofSite])
 	at.served = max(at.served, n[ofAddress])
+	at.lastPage = max(at.lastPage, n[ofSite])
 	c.served, c.servedBy = max(c.served, n[ofCaller]), at
 	if len(s.pages) == maxPages {
 		s.pages = slices.Delete(s.pages, 0, 1)
 	}
-	s.pages = append(s.pages, page{v.scope, n[ofSite]})
+	s.pages = append(s.pages, page{v.scope, n[ofSite], at})
 }
 
 // addRefusal adds a refusal to the tallies.
@@ -195,6 +203,9 @@ func (v *Visit) addRefusal(a Answer, now time.Time) *refusal {
 		scope:   v.scope, url: v.url, number: a.Number, at: now, address: at,
 	}
 	r.Part = s.part
+	s.standing.noteAnswer(at, true)
+	r.again = len(at.series(ofAddress)) > 0
+	r.banned = s.seemsBanned(at)
 	r.Inferred = v.isInferred(a)
 	r.cleared = a.Final && a.Kind == classify.Limited && !r.Inferred
 	r.keepsSession = v.keepsSession(r)

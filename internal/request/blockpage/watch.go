@@ -5,6 +5,7 @@ import (
 	"net/url"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/tables"
@@ -18,8 +19,8 @@ const (
 	answerMemory = 5 * time.Minute
 	// manyURLs is how many different URLs must get the same answer.
 	manyURLs = 8
-	// frequent and nearlyAll are shares of the answers.
-	frequent, nearlyAll = 0.25, 0.9
+	// usual is the share of the answers that one message or redirect may have at a healthy site, and nearlyAll that of a challenge.
+	usual, nearlyAll = 0.2, 0.9
 	// byChance is the probability below which a series is not taken for chance.
 	byChance = 1e-6
 	// looksPerSecond bounds the pages that are decompressed and read, whatever the traffic. A large one shows only which titles good
@@ -36,13 +37,15 @@ const (
 //   - if it is a frequent message or redirect, and nothing shows that it is innocent,
 //   - if it is a script that stands in for nearly every URL, as a proof-of-work challenge does,
 //   - if addresses get it in series, or
-//   - where its words are innocent, if one address gets a long series while others get pages.
+//   - whatever its words, if one address gets a long series while others get pages, or if the same addresses get it in each round.
 //
 // The zero value is ready, and safe for concurrent use.
 type Watch struct {
+	attempts     atomic.Uint64
 	mu           sync.Mutex
 	targets      map[string]*target
 	runs         proxyRuns
+	last         lastAnswers
 	second       time.Time // of the counts
 	looks, large int
 }
@@ -57,7 +60,12 @@ type target struct {
 type answer struct {
 	fingerprint, title, url, proxy uint64
 	at                             time.Time
+	number                         uint64 // among the attempts at all targets, which share the rotation
+	previous                       uint64 // the fingerprint of the answer before it through its proxy, or 0
 }
+
+// Skip counts an attempt that is not passed to [Watch.Add]. It has taken a turn of the rotation too.
+func (w *Watch) Skip() { w.attempts.Add(1) }
 
 // MayLook reports whether one more answer may be examined in this second, and counts it.
 func (w *Watch) MayLook() bool { return w.spend(&w.looks, looksPerSecond) }
@@ -87,14 +95,17 @@ type Request struct {
 
 // Add takes the answer to a request, and describes it if it is suspected.
 func (w *Watch) Add(r Request, l Look) traffic.Suspect {
-	a := answer{l.fingerprint, digest(l.suspect.Title), digest(r.URL.String()), digest(r.Proxy), time.Now()}
+	a := answer{fingerprint: l.fingerprint, title: digest(l.suspect.Title), url: digest(r.URL.String()), proxy: digest(r.Proxy), at: time.Now()}
+	p := pair{digest(r.Target), a.proxy}
 	followed := LookAtRedirect(0, r.URL).fingerprint
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.runs == nil {
 		w.runs = proxyRuns{}
+		w.last = lastAnswers{}
 	}
-	l.suspect.OfProxy = w.runs.add(a.proxy, digest(r.Target), l.fingerprint, a.at)
+	a.number = w.attempts.Add(1)
+	l.suspect.OfProxy = w.runs.add(a.proxy, p.target, l.fingerprint, a.at)
 	if l.suspect.OfProxy {
 		return l.suspect
 	}
@@ -105,9 +116,15 @@ func (w *Watch) Add(r Request, l Look) traffic.Suspect {
 		}
 		return traffic.Suspect{}
 	}
-	t.answers = slices.DeleteFunc(t.answers, func(old answer) bool { return a.at.Sub(old.at) > answerMemory })
-	t.answers = append(slices.Delete(t.answers, 0, max(0, len(t.answers)+1-maxAnswers)), a)
-	if len(t.urlsWith(a.fingerprint)) < manyURLs || !t.suspects(l, r.Session) {
+	var last lastAnswer
+	if !r.Session {
+		last = w.last.add(p, a, followed)
+	}
+	a.previous = last.fingerprint
+	t.add(a)
+	if t.isBlock(a, last) {
+		w.last.block(p)
+	} else if len(t.urlsWith(a.fingerprint)) < manyURLs || !t.suspects(l, r.Session) {
 		return traffic.Suspect{}
 	}
 	if l.byTitle && slices.ContainsFunc(t.answers, func(b answer) bool { return b.title == a.title && b.fingerprint != a.fingerprint }) {
@@ -145,6 +162,19 @@ func (w *Watch) makeRoom() {
 	delete(w.targets, victim)
 }
 
+func (t *target) add(a answer) {
+	t.answers = slices.DeleteFunc(t.answers, func(old answer) bool { return a.at.Sub(old.at) > answerMemory })
+	t.answers = append(slices.Delete(t.answers, 0, max(0, len(t.answers)+1-maxAnswers)), a)
+}
+
+// isBlock reports whether an answer repeats the last one of its address, and the address is the cause.
+func (t *target) isBlock(a answer, last lastAnswer) bool {
+	if a.fingerprint == 0 || a.fingerprint != last.fingerprint {
+		return false
+	}
+	return last.blocked || len(t.urlsWith(a.fingerprint)) >= manyURLs && t.staysWithAddresses(a.fingerprint)
+}
+
 // urlsWith returns different URLs that have got an answer, manyURLs at most.
 func (t *target) urlsWith(fingerprint uint64) (urls []uint64) {
 	for _, a := range t.answers {
@@ -162,10 +192,16 @@ func (t *target) suspects(l Look, session bool) bool {
 		return true
 	case l.wording == innocent, l.fingerprint == t.login:
 		return !session && t.singlesOut(l.fingerprint)
-	case l.wording == alarming, l.wording == neutral && t.hasShare(l.fingerprint, frequent):
+	case l.wording == alarming, l.wording == neutral && t.isFrequent(l.fingerprint):
 		return true
 	}
 	return t.comesInSeries(l.fingerprint) || t.singlesOut(l.fingerprint)
+}
+
+// isFrequent reports whether an answer has more than the usual share, by more than chance explains.
+func (t *target) isFrequent(fingerprint uint64) bool {
+	const deviations = 4
+	return t.hasShare(fingerprint, usual+deviations*math.Sqrt(usual*(1-usual)/float64(len(t.answers))))
 }
 
 // hasShare reports whether at least a share of the answers are this one.

@@ -185,6 +185,17 @@ func TestWatchIsBounded(t *testing.T) {
 	}
 }
 
+func TestLastAnswersAreBounded(t *testing.T) {
+	var w Watch
+	look := redirectTo("/consent")
+	for i := range maxPairs + 100 {
+		w.Add(Request{Target: fmt.Sprint(i), URL: new(url.URL)}, look)
+	}
+	if len(w.last) != maxPairs {
+		t.Errorf("%d pairs", len(w.last))
+	}
+}
+
 func FuzzLookAtPage(f *testing.F) {
 	var bomb bytes.Buffer
 	z := gzip.NewWriter(&bomb)

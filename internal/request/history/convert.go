@@ -34,7 +34,7 @@ func decodeKind(k protocol.Kind) classify.Kind {
 
 func encodeKeys(k Keys) protocol.Keys {
 	return protocol.Keys{
-		Target: k.Target, Host: k.Host, Section: k.Section, URL: k.URL, Home: k.Home, Asset: k.Asset,
+		Target: k.Target, Host: k.Host, Section: k.Section, URL: k.URL, Home: k.Home, Asset: k.Asset, Once: k.Once,
 		Location: k.Location, Classified: k.Classified,
 		Client: k.Client, Process: k.Process, Keys: k.Keys, Details: k.Details, Credentials: k.Credentials, Session: k.Session,
 	}
@@ -42,7 +42,7 @@ func encodeKeys(k Keys) protocol.Keys {
 
 func decodeKeys(k *protocol.Keys) Keys {
 	return Keys{
-		Place:    blame.Place{Target: k.Target, Host: k.Host, Section: k.Section, URL: k.URL, Home: k.Home, Asset: k.Asset},
+		Place:    blame.Place{Target: k.Target, Host: k.Host, Section: k.Section, URL: k.URL, Home: k.Home, Asset: k.Asset, Once: k.Once},
 		Caller:   blame.Caller{Client: k.Client, Process: k.Process, Keys: k.Keys, Details: k.Details, Credentials: k.Credentials, Session: k.Session},
 		Location: k.Location, Classified: k.Classified,
 	}
@@ -127,18 +127,18 @@ func decodeTurn(t protocol.Turn) Turn {
 
 func encodeVerdict(v Verdict) protocol.Verdict {
 	reported := convertAll(v.Reported, func(r Reported) protocol.Reported { return protocol.Reported(r) })
-	return protocol.Verdict{Past: protocol.Past(v.Past), Compared: v.Compared, Held: v.Held, Final: v.Final, Check: string(v.Check), Reported: reported}
+	return protocol.Verdict{Past: protocol.Past(v.Past), Compared: v.Compared, Held: v.Held, Final: v.Final, Unproven: v.Unproven, Check: string(v.Check), Reported: reported}
 }
 
 func decodeVerdict(v protocol.Verdict) Verdict {
 	reported := convertAll(v.Reported, func(r protocol.Reported) Reported { return Reported(r) })
-	return Verdict{Past: blame.Past(v.Past), Compared: v.Compared, Held: v.Held, Final: v.Final, Check: blame.Canary(v.Check), Reported: reported}
+	return Verdict{Past: blame.Past(v.Past), Compared: v.Compared, Held: v.Held, Final: v.Final, Unproven: v.Unproven, Check: blame.Canary(v.Check), Reported: reported}
 }
 
 func encodeRetryAdvice(a RetryAdvice) protocol.RetryAdvice {
-	return protocol.RetryAdvice{HasServed: a.HasServed, Budget: int(a.Budget), Bars: convertAll(a.Bars, encodeBar), QuotaReset: a.QuotaReset}
+	return protocol.RetryAdvice{HasServed: a.HasServed, Budget: int(a.Budget), Bars: convertAll(a.Bars, encodeBar), QuotaReset: a.QuotaReset, NewSession: a.NewSession}
 }
 
 func decodeRetryAdvice(a protocol.RetryAdvice) RetryAdvice {
-	return RetryAdvice{HasServed: a.HasServed, Budget: blame.Budget(a.Budget), Bars: convertAll(a.Bars, decodeBar), QuotaReset: a.QuotaReset}
+	return RetryAdvice{HasServed: a.HasServed, Budget: blame.Budget(a.Budget), Bars: convertAll(a.Bars, decodeBar), QuotaReset: a.QuotaReset, NewSession: a.NewSession}
 }

@@ -78,7 +78,18 @@ func (v *local) Hold(context.Context) Turn {
 func (v *local) Acquire(ctx context.Context, r lease.Request, _ bool) (lease.Grant, error) {
 	r.Part = v.currentPart()
 	r.Attempt = max(r.Attempt, v.begun())
+	r.Prefer = v.preferred()
 	return v.store.Acquire(ctx, r)
+}
+
+// preferred returns Request.Prefer. Only a store in this process gets it.
+func (v *local) preferred() []string {
+	if !v.Compares() {
+		return nil
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.visit.Preferred()
 }
 
 func (v *local) Admit(ctx context.Context, l *keeper.Lease, target string, wait time.Duration) error {
@@ -150,7 +161,7 @@ func (v *local) weigh(a *Answer) (verdict Verdict, confirmed []blame.Refusal) {
 		return verdict, nil
 	}
 	compared := v.compare(a)
-	verdict = Verdict{Past: verdict.Past, Compared: compared.Compared, Held: compared.Held, Final: compared.Final, Check: compared.Check}
+	verdict = Verdict{Past: verdict.Past, Compared: compared.Compared, Held: compared.Held, Final: compared.Final, Unproven: compared.Unproven, Check: compared.Check}
 	confirmed = worthReporting(compared.Confirmed)
 	for _, refusal := range confirmed {
 		if slices.ContainsFunc(v.attempts, func(own numbered) bool { return own.lease == refusal.Lease }) {
@@ -174,7 +185,12 @@ func (v *local) compare(a *Answer) blame.Verdict {
 func (v *local) RetryAdvice(_ context.Context, kind classify.Kind) RetryAdvice {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return RetryAdvice{v.visit.HasServed(), v.visit.Budget(kind), v.visit.Bars(), v.visit.QuotaReset()}
+	return RetryAdvice{v.visit.HasServed(), v.visit.Budget(kind), v.visit.Bars(), v.visit.QuotaReset(), v.hasNewSession()}
+}
+
+// hasNewSession returns RetryAdvice.NewSession. The caller holds v.mu.
+func (v *local) hasNewSession() bool {
+	return v.keys.Session && v.slot.NewSession != nil && len(v.attempts) > 0 && v.slot.NewSession(v.attempts[len(v.attempts)-1].lease)
 }
 
 // patience returns the time that Begin would return for a proxy whose speed is unknown.

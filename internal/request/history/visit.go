@@ -107,9 +107,9 @@ type Answer struct {
 
 // Verdict is what follows from an answer. The fields are those of [blame.Verdict] and [blame.Attempt].
 type Verdict struct {
-	Past                  blame.Past
-	Compared, Held, Final bool
-	Check                 blame.Canary
+	Past                            blame.Past
+	Compared, Held, Final, Unproven bool
+	Check                           blame.Canary
 	// Reported are the refusals of this request that the history has just reported to the store.
 	Reported []Reported
 }
@@ -126,6 +126,8 @@ type RetryAdvice struct {
 	Budget     blame.Budget
 	Bars       []blame.Bar
 	QuotaReset time.Duration
+	// NewSession is the result of NewSession in [shared.Slot], for the last attempt.
+	NewSession bool
 }
 
 // End is the result of a request.

@@ -60,6 +60,7 @@ const (
 	ExcludeExit              // of the session on a rotating proxy
 	ExcludeBriefly           // the proxy, until the rate limit has passed
 	ExcludeProxy
+	AvoidProxy // of a session, if another is free
 )
 
 // Step is what the next lease must heed after a failed attempt.

@@ -26,6 +26,7 @@ func historyKeys(r *Request, req *http.Request, content string) history.Keys {
 			URL:     history.Digest(cmp.Or(req.Method, http.MethodGet) + " " + address + " " + content),
 			Home:    req.URL.RequestURI() == "/" && keys == "" && cookies == "",
 			Asset:   r.asset,
+			Once:    !upstream.IsIdempotent(req),
 		},
 		Caller: blame.Caller{
 			Client:      r.Client,

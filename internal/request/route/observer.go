@@ -38,6 +38,9 @@ func (o *observer) observe(p *reply, how ending, got progress) {
 	if p.resp != nil && how == complete && observedResult(p) == traffic.OK {
 		suspect = o.suspect(p)
 	}
+	if !p.looked {
+		o.pages.Skip()
+	}
 	switch {
 	case !o.meter.Observes():
 	case p.origin.isCanary && p.origin.credentials: // the canary had none, so its success would hide a locked account

@@ -68,10 +68,10 @@ func TestSessionWaitsOutRateLimit(t *testing.T) {
 		eachFront(t, func(f *rig) {
 			f.site("a", limited(test.lasts, test.retryAfter), oneLease)
 			f.working("b")
-			f.equal("answer", f.get(shop("s")), test.want)
+			f.equal("answer", f.send(shop("s"), http.MethodGet, "/", cookie), test.want)
 			f.equal("the site has seen another proxy", strings.Contains(f.seen.String(), "b"), false)
 			advance(2 * time.Minute)
-			f.equal("the next answer", f.get(shop("s")), test.want)
+			f.equal("the next answer", f.send(shop("s"), http.MethodGet, "/", cookie), test.want)
 		})
 	}
 }
@@ -79,7 +79,7 @@ func TestSessionWaitsOutRateLimit(t *testing.T) {
 // One refusal may be that of its URL, so it moves no session.
 // The Retry-After may be that of the URLs, so the session stays until three early trials have failed.
 func TestSessionLeavesLongRateLimit(t *testing.T) {
-	for _, pagesBefore := range []int{0, 16} {
+	for _, pagesBefore := range []int{1, 16} {
 		eachFront(t, func(f *rig) {
 			var requests atomic.Int32
 			f.site("a", func(w http.ResponseWriter, r *http.Request) {
@@ -147,7 +147,7 @@ func TestRequestThatIsNotRepeatedLeavesSessionInPlace(t *testing.T) {
 		f.site("a", limited(time.Second, "5"))
 		f.working("b")
 		f.equal("answer", f.send(shop("s"), http.MethodPost, "/"), "429 a")
-		f.equal("wait", took(func() { f.equal("the next answer", f.get(shop("s")), "200 a") }), "5s")
+		f.equal("wait", took(func() { f.equal("the next answer", f.send(shop("s"), http.MethodGet, "/", cookie), "200 a") }), "5s")
 		f.equal("cooldowns", len(f.store.ListCooldowns(lease.CooldownFilter{})), 0)
 	})
 }

@@ -170,6 +170,8 @@ func TestRequestsLeaveUnhealthyProxy(t *testing.T) {
 	}
 }
 
+const cookie = "Cookie: id=1"
+
 // The request has not reached the site, so another proxy is tried at once. Its answer may set a cookie.
 func TestSessionFollowsItsAnswer(t *testing.T) {
 	redirect := func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, "/home", http.StatusFound) }
@@ -180,7 +182,7 @@ func TestSessionFollowsItsAnswer(t *testing.T) {
 			f.equal("answer", f.get(shop("s")), want)
 			f.working("a", "c")
 			advance(2 * time.Minute)
-			f.equal("the next answer", f.get(shop("s")), want)
+			f.equal("the next answer", f.send(shop("s"), http.MethodGet, "/", cookie), want)
 		})
 	}
 }
@@ -194,12 +196,13 @@ func TestAnswersOfTheSiteAreNotCompared(t *testing.T) {
 				}
 			})
 			f.working("b")
+			f.get(shop("s"))
 			for range 3 {
 				f.equal("answer", f.send(shop("s"), http.MethodGet, "/private"), fmt.Sprint(code, " a"))
 			}
 			advance(2 * time.Minute)
 			f.equal("the next page", f.get(shop("s")), "200 a")
-			f.equal("requests", &f.seen, "a, a, a, a")
+			f.equal("requests", &f.seen, "a, a, a, a, a")
 		})
 	}
 }
@@ -208,13 +211,52 @@ func TestSessionLeavesProxyThatIsForbiddenEverything(t *testing.T) {
 	eachFront(t, func(f *rig) {
 		f.site("a", status(http.StatusForbidden))
 		f.working("b")
-		f.equal("the first answer", f.get(shop("s")), "403 a")
+		f.equal("the first answer", f.send(shop("s"), http.MethodGet, "/", cookie), "403 a")
 		var last string
 		for i := range 6 {
 			f.get(via("b", shop("")))
-			last = f.send(shop("s"), http.MethodGet, fmt.Sprint("/", i))
+			last = f.send(shop("s"), http.MethodGet, fmt.Sprint("/", i), cookie)
 		}
 		f.equal("the last answer", last, "200 b")
+	})
+}
+
+func TestNewSessionLeavesABannedAddress(t *testing.T) {
+	for _, code := range []int{http.StatusForbidden, http.StatusTooManyRequests} {
+		eachFront(t, func(f *rig) {
+			f.site("a", status(code))
+			f.working("b", "c")
+			f.equal("the first answer", f.get(shop("s")), "200 b")
+			advance(2 * time.Minute)
+			f.equal("the next answer", f.send(shop("s"), http.MethodGet, "/", cookie), "200 b")
+			f.equal("requests", &f.seen, "a, b, b")
+		})
+	}
+}
+
+// The refusal may have set a cookie for its address.
+func TestNewSessionStaysWhereItsRefusalCameFrom(t *testing.T) {
+	for _, names := range []string{"a b", "a b c d e f"} {
+		eachFront(t, func(f *rig) {
+			for name := range strings.FieldsSeq(names) {
+				f.site(name, status(http.StatusForbidden))
+			}
+			first := f.get(shop("s"))
+			f.equal("the answer with the cookie", f.send(shop("s"), http.MethodGet, "/solved", cookie), first)
+		})
+	}
+}
+
+// An earlier process may have logged in.
+func TestSessionThatTheStoreKnowsKeepsItsAddress(t *testing.T) {
+	eachFront(t, func(f *rig) {
+		f.site("a", status(http.StatusForbidden))
+		f.working("b")
+		earlier, err := f.store.Acquire(f.Context(), lease.Request{Target: "shop.test", Session: "s"})
+		testenv.Check(f, err)
+		testenv.Check(f, f.store.Report(f.Context(), earlier.Leases[0].ID, lease.Report{Outcome: lease.OK}))
+		testenv.Check(f, f.store.Release(f.Context(), earlier.Leases[0].ID))
+		f.equal("answer", f.get(shop("s")), "403 a")
 	})
 }
 

@@ -26,8 +26,8 @@ var (
 	yieldVary   = flag.String("vary", "", "what the requests of BenchmarkYield carry: cookie, query or token (one for each worker), separated by commas")
 )
 
-// BenchmarkYield prints the table of the README: the same crawler with round-robin, with that and a backoff, and under
-// "proxyfleet run", on real rate limiters.
+// BenchmarkYield prints the table of the README: the same crawler with round-robin, with that and a backoff, with a dead list,
+// and under "proxyfleet run", on real rate limiters.
 // The crawls mostly wait, so all run concurrently, each with a site and proxies of its own.
 func BenchmarkYield(b *testing.B) {
 	vary := strings.Fields(strings.ReplaceAll(*yieldVary, ",", " "))
@@ -47,13 +47,13 @@ func BenchmarkYield(b *testing.B) {
 	}
 	fmt.Println("\nPages, refusals and lost pages of each crawl:")
 	for _, row := range rows {
-		fmt.Printf("  %s: round-robin %v, with backoff %v, proxyfleet %v\n", row.name, row.roundRobin, row.backoff, row.fleet)
+		fmt.Printf("  %s: round-robin %v, with backoff %v, dead list %v, proxyfleet %v\n", row.name, row.roundRobin, row.backoff, row.deadList, row.fleet)
 	}
 	fmt.Printf("\nMedians of %d crawls of %v:\n\n", *yieldRuns, *yieldLength)
-	fmt.Println("| pages / refusals / lost pages | round-robin | with backoff after a 429 | proxyfleet |")
-	fmt.Println("|---|--:|--:|--:|")
+	fmt.Println("| pages / refusals / lost pages | round-robin | with backoff after a 429 | dead list | proxyfleet |")
+	fmt.Println("|---|--:|--:|--:|--:|")
 	for _, row := range rows {
-		fmt.Printf("| %s | %s | %s | %s |\n", row.name, medianCell(row.roundRobin), medianCell(row.backoff), medianCell(row.fleet))
+		fmt.Printf("| %s | %s | %s | %s | %s |\n", row.name, medianCell(row.roundRobin), medianCell(row.backoff), medianCell(row.deadList), medianCell(row.fleet))
 	}
 	fmt.Println()
 	b.ReportMetric(0, "ns/op")
@@ -81,8 +81,8 @@ func TestYieldBenchmark(t *testing.T) {
 }
 
 type yieldRow struct {
-	name                       string
-	roundRobin, backoff, fleet []*yieldCrawl
+	name                                 string
+	roundRobin, backoff, deadList, fleet []*yieldCrawl
 }
 
 func startYield(t testing.TB, crawler yieldCrawler, runs int) (rows []yieldRow, all []*yieldCrawl) {
@@ -94,14 +94,17 @@ func startYield(t testing.TB, crawler yieldCrawler, runs int) (rows []yieldRow, 
 		rotating.RoundRobin = true
 		backingOff := rotating
 		backingOff.Backoff = true
+		listing := crawler
+		listing.DeadList = true
 		row := yieldRow{name: l.name}
 		for range runs {
 			row.roundRobin = append(row.roundRobin, &yieldCrawl{crawler: rotating, site: startLimitedSite(t, l)})
 			row.backoff = append(row.backoff, &yieldCrawl{crawler: backingOff, site: startLimitedSite(t, l)})
+			row.deadList = append(row.deadList, &yieldCrawl{crawler: listing, site: startLimitedSite(t, l)})
 			row.fleet = append(row.fleet, &yieldCrawl{crawler: crawler, site: startLimitedSite(t, l)})
 		}
 		rows = append(rows, row)
-		all = slices.Concat(all, row.roundRobin, row.backoff, row.fleet)
+		all = slices.Concat(all, row.roundRobin, row.backoff, row.deadList, row.fleet)
 	}
 	for _, c := range all {
 		c.start(t, program)
@@ -146,7 +149,7 @@ func (c *yieldCrawl) start(t testing.TB, program world.Program) {
 	description, err := json.Marshal(c.crawler)
 	testenv.Check(t, err)
 	args := []string{self, "crawler", string(description)}
-	if !c.crawler.RoundRobin {
+	if c.crawler.usesFleet() {
 		args = slices.Insert(args, 0,
 			string(program), "run", "--proxies", "proxies.txt", "--proxies-probe-url", world.ProbeURL, "--gateway-site-ca-file", "ca.pem", "--")
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net/http"
 	"net/url"
 	"os"
@@ -24,10 +25,12 @@ type yieldCrawler struct {
 	Length  time.Duration
 	// Pages ends the crawl early. Defaults to no limit.
 	Pages int64
-	// RoundRobin makes it rotate over proxies.txt. Otherwise it uses the proxy of its environment.
+	// RoundRobin makes it rotate over proxies.txt.
 	RoundRobin bool
 	// Backoff makes all workers wait after a 429.
 	Backoff bool
+	// DeadList makes it choose from proxies.txt, and retry, as scrapy-rotating-proxies does.
+	DeadList bool
 	// Vary has the words of the flag -vary.
 	Vary []string
 }
@@ -38,17 +41,13 @@ func runYieldCrawler(description string) error {
 	if err := json.Unmarshal([]byte(description), &c); err != nil {
 		return err
 	}
-	client, err := c.client()
+	fetch, err := c.fetcher()
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), c.Length)
 	defer cancel()
 	var next, good, lost atomic.Int64
-	var backoff *mocknet.Backoff
-	if c.Backoff {
-		backoff = new(mocknet.Backoff)
-	}
 	var workers sync.WaitGroup
 	for worker := range c.Workers {
 		workers.Go(func() {
@@ -58,7 +57,7 @@ func runYieldCrawler(description string) error {
 					return
 				}
 				request := c.request(ctx, worker, page)
-				arrived := fetchWithRetries(client, request, backoff)
+				arrived := fetch(request)
 				if arrived {
 					good.Add(1)
 				} else if ctx.Err() == nil {
@@ -72,19 +71,55 @@ func runYieldCrawler(description string) error {
 	return err
 }
 
-func (c yieldCrawler) client() (*http.Client, error) {
-	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, MaxIdleConnsPerHost: c.Workers, Protocols: new(http.Protocols)}
-	transport.Protocols.SetHTTP1(true)
-	if c.RoundRobin {
-		list, err := os.ReadFile("proxies.txt")
-		if err != nil {
-			return nil, err
-		}
-		proxies := strings.Fields(string(list))
-		var turn atomic.Int64
-		transport.Proxy = func(*http.Request) (*url.URL, error) { return url.Parse(proxies[int(turn.Add(1))%len(proxies)]) }
+// usesFleet reports whether it takes the proxy of its environment.
+func (c yieldCrawler) usesFleet() bool { return !c.RoundRobin && !c.DeadList }
+
+// fetcher returns a function that reports whether the page of a request has arrived, with retries.
+func (c yieldCrawler) fetcher() (func(*http.Request) bool, error) {
+	list, err := os.ReadFile("proxies.txt")
+	if err != nil {
+		return nil, err
 	}
-	return &http.Client{Transport: transport, Timeout: 30 * time.Second}, nil
+	proxies := strings.Fields(string(list))
+	if c.DeadList {
+		return c.deadListFetcher(proxies), nil
+	}
+	proxy := http.ProxyFromEnvironment
+	if c.RoundRobin {
+		var turn atomic.Int64
+		proxy = func(*http.Request) (*url.URL, error) { return url.Parse(proxies[int(turn.Add(1))%len(proxies)]) }
+	}
+	var backoff *mocknet.Backoff
+	if c.Backoff {
+		backoff = new(mocknet.Backoff)
+	}
+	client := c.client(proxy)
+	return func(r *http.Request) bool { return fetchWithRetries(client, r, backoff) }, nil
+}
+
+func (c yieldCrawler) deadListFetcher(proxies []string) func(*http.Request) bool {
+	var clients []*http.Client
+	for _, proxy := range proxies {
+		clients = append(clients, c.client(func(*http.Request) (*url.URL, error) { return url.Parse(proxy) }))
+	}
+	dead := mocknet.NewDeadList(len(proxies), rand.Float64)
+	return func(r *http.Request) bool {
+		for range mocknet.DeadListAttempts {
+			proxy := dead.Pick()
+			served, right := fetchOnce(clients[proxy], r, nil)
+			dead.Note(proxy, served)
+			if served {
+				return right
+			}
+		}
+		return false
+	}
+}
+
+func (c yieldCrawler) client(proxy func(*http.Request) (*url.URL, error)) *http.Client {
+	transport := &http.Transport{Proxy: proxy, MaxIdleConnsPerHost: c.Workers, Protocols: new(http.Protocols)}
+	transport.Protocols.SetHTTP1(true)
+	return &http.Client{Transport: transport, Timeout: 30 * time.Second}
 }
 
 func (c yieldCrawler) request(ctx context.Context, worker int, page int64) *http.Request {
@@ -105,15 +140,22 @@ func (c yieldCrawler) request(ctx context.Context, worker int, page int64) *http
 func fetchWithRetries(client *http.Client, r *http.Request, backoff *mocknet.Backoff) bool {
 	for range 4 {
 		pause.For(r.Context(), backoff.Left(r.Host))
-		if response, err := client.Do(r); err == nil {
-			backoff.Note(r.Host, response.StatusCode, response.Header.Get("Retry-After"))
-			text, err := io.ReadAll(io.LimitReader(response.Body, 1<<20))
-			response.Body.Close()
-			if err == nil && response.StatusCode == http.StatusOK {
-				return strings.HasPrefix(string(text), "page "+r.URL.RequestURI()+";")
-			}
+		if served, right := fetchOnce(client, r, backoff); served {
+			return right
 		}
 		pause.For(r.Context(), 500*time.Millisecond)
 	}
 	return false
+}
+
+// fetchOnce reports whether a request has got a whole page with status 200, and whether that is the page of its URL.
+func fetchOnce(client *http.Client, r *http.Request, backoff *mocknet.Backoff) (served, right bool) {
+	response, err := client.Do(r)
+	if err != nil {
+		return false, false
+	}
+	defer response.Body.Close()
+	backoff.Note(r.Host, response.StatusCode, response.Header.Get("Retry-After"))
+	text, err := io.ReadAll(io.LimitReader(response.Body, 1<<20))
+	return err == nil && response.StatusCode == http.StatusOK, strings.HasPrefix(string(text), "page "+r.URL.RequestURI()+";")
 }

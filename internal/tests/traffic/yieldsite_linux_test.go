@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -36,6 +37,12 @@ http {
   }
 }
 `
+
+// banWave denies all but the first three addresses once the backend has made the file "banned".
+const banWave = `set $ban ""; if (-f %q) { set $ban $remote_addr; } if ($ban ~ "^127[.]23[.]([4-9]|1.)[.]") { return 403; }`
+
+// pagesBeforeBans take about half a minute.
+const pagesBeforeBans = 500
 
 const apacheModules = "/usr/lib/apache2/modules"
 
@@ -80,6 +87,7 @@ func limiters(t testing.TB) []limiter {
 		{"no limit", 8, 12, func(s *limitedSite) { s.startNginx("") }},
 		{"express-rate-limit, 30 requests a minute per IP", 6, 12, func(s *limitedSite) { s.startExpress(script) }},
 		{"Apache mod_evasive, 5 requests a second per IP", 16, 3, (*limitedSite).startApache},
+		{"no limit, but 9 of 12 IPs are banned after 500 pages", 8, 12, func(s *limitedSite) { s.startNginx(fmt.Sprintf(banWave, s.path("banned"))) }},
 		{"nginx, 1 concurrent request per IP", 6, 3, func(s *limitedSite) { s.startNginx("limit_conn address 1;") }},
 		{"no limit, but runs of 30 URLs always get 503", 8, 12, func(s *limitedSite) { s.startNginx(`if ($uri ~ "[13579][789].$") { return 503; }`) }},
 	}
@@ -121,7 +129,13 @@ func (s *limitedSite) certify() {
 
 func (s *limitedSite) startBackend() net.Addr {
 	l := s.net.Listen(mocknet.AnyPort)
+	var pages atomic.Int64
 	s.net.Serve(l, func(w http.ResponseWriter, r *http.Request) {
+		if pages.Add(1) == pagesBeforeBans {
+			if err := os.WriteFile(s.path("banned"), nil, 0o600); err != nil {
+				s.t.Error(err)
+			}
+		}
 		pause.For(r.Context(), serverTime)
 		w.Header().Set("Content-Type", "text/html")
 		fmt.Fprintf(w, "page %s;%s", r.RequestURI, strings.Repeat(" lorem ipsum", 300))

@@ -7,8 +7,6 @@ func gaps() map[string]func(*goal) {
 	return map[string]func(*goal){
 		// One run of 35 loses an address, because the random errors delay the first slowdown.
 		"ban-and-noise": func(g *goal) { g.bans = 1 },
-		// 0.46. Four bans at once look like a rate limit that is enforced by bans, so the three other addresses slow down.
-		"ban-wave": func(g *goal) { g.ratio = 0.42 },
 		// One run of seven loses an address: the opening burst has cost it four strikes, and the first approach the fifth.
 		"fail2ban-crowd": func(g *goal) { g.bans = 1 },
 		// 189; 81. Nearly half of the runs meet the limit several times, and each time costs a block of a minute.

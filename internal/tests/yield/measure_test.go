@@ -59,6 +59,15 @@ func compare(t *testing.T, described crawl) comparison {
 	return both
 }
 
+// through runs a crawl in one mode, without a trace.
+func (c crawl) through(t *testing.T, mode func(*testing.T, *site) result) (r result) {
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(seconds(c.seed))
+		r = mode(t, newSite(c.withDefaults(), nil))
+	})
+	return r
+}
+
 // runs calls a function for the earlier run, if there is one, and for the one that counts.
 func (s *site) runs(run func(number, length int) result) result {
 	if s.restart == (span{}) {

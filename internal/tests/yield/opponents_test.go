@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"sync"
+	"testing"
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
@@ -93,4 +94,28 @@ func backingOff(next way) way {
 			return got, err
 		}
 	}
+}
+
+// withDeadList crawls by the rule of scrapy-rotating-proxies.
+func withDeadList(t *testing.T, s *site) result {
+	return s.runs(func(number, length int) result {
+		rr, draws := &roundRobin{site: s, idle: map[tunnel][]time.Duration{}}, 0
+		list := mocknet.NewDeadList(len(s.exits), func() float64 {
+			draws++
+			return chance("dead list", s.seed, draws)
+		})
+		get := func(ctx context.Context, host, path string, header http.Header) (got reply, err error) {
+			for range mocknet.DeadListAttempts {
+				from := list.Pick()
+				got, err = rr.send(ctx, tunnel{from, host}, path, header)
+				good := err == nil && (got.status == http.StatusOK || got.status == http.StatusFound)
+				list.Note(from, good)
+				if good || ctx.Err() != nil {
+					break
+				}
+			}
+			return got, err
+		}
+		return runCrawler(t.Context(), s, func(int) getter { return get }, number, length, nil)
+	})
 }

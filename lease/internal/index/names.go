@@ -36,3 +36,11 @@ func (t nameTable[P]) remove(p *Node[P]) {
 	}
 	p.name, p.namesake = "", namesake[P]{}
 }
+
+// Named returns a proxy with a name, or the zero value.
+func (x *Index[P]) Named(name string) (p P) {
+	if node := x.names[name]; node != nil {
+		return node.Proxy
+	}
+	return p
+}

@@ -30,6 +30,7 @@ type bans struct {
 	cured int   // the short blocks since the last single ban
 	most  int   // the pages of the longest cycle of any address
 	wave  *wave // the latest, or nil
+	test  banTest
 
 	restored bool // an earlier process has learned a pace, which a single ban must not undo
 }
@@ -95,11 +96,17 @@ func (s *site) judgeBan(a *address, now time.Time) {
 	case b.kind != unknownBlocks:
 	case w.size >= s.largeWave() && a.served:
 		b.kind = harshLimit
-	case max(w.size, b.wave.size) < s.smallWave() && !w.busiest && !b.restored:
-		b.kind = singleBans
-		b.cured = 0
-		s.unlearn(now)
+	case max(w.size, b.wave.size) < s.smallWave() && !w.busiest && !b.restored && b.test.failed == 0:
+		s.acceptBans(now)
 	}
+}
+
+// acceptBans undoes the slowdowns, because the site bans at any pace.
+func (s *site) acceptBans(now time.Time) {
+	s.bans.kind = singleBans
+	s.bans.cured = 0
+	s.bans.test = s.bans.test.accepted(now)
+	s.unlearn(now)
 }
 
 // endBlock takes a block that a page has ended. A short one may be chance, so it takes several of those to show a limit. A site
@@ -107,6 +114,9 @@ func (s *site) judgeBan(a *address, now time.Time) {
 //
 // TestANetworkDoesNotSlowOtherAddresses fails without this.
 func (b *bans) endBlock(ended *block) {
+	if !ended.explained || ended.wave == nil {
+		b.test = banTest{}
+	}
 	if ended.wave == nil { // The block was taken for a ban.
 		b.kind = curedBlocks
 		return

@@ -5,6 +5,9 @@ import "time"
 const (
 	// firstBackoff follows a refusal without Retry-After. It doubles with each one in a row.
 	firstBackoff = 2 * time.Second
+	// An address that is taken for banned waits for banRounds of the rotation, up to maxBanBackoff, and one that was never served at least for
+	// minBanBackoff. A long list may have hundreds of those.
+	banRounds, minBanBackoff, maxBanBackoff = 16, 2 * time.Minute, 5 * time.Minute
 	// A block below minBlock may be only the wait for the next token of a bucket.
 	minBlock = 5 * time.Second
 	// Limiters often count over 10 seconds. They then refuse within shortWindow, and for no longer than that.
@@ -23,6 +26,7 @@ type block struct {
 	explained   bool          // it says nothing about the pace
 	excused     bool          // it is taken for a single ban, and teaches only if it ends late or brings the address near a ban
 	unrelated   bool          // its refusal is of another kind than those of the limits, and is no part of an outage
+	apart       bool          // other addresses are served meanwhile, so it is no part of an outage
 	wave        *wave         // nil once the block is judged
 	next        learner       // the pace with which the address returns if the block ends now
 }
@@ -81,14 +85,8 @@ func (o outage) spacing() time.Duration {
 // its end. Most sites do not say how long a block lasts, so the backoff doubles.
 //
 // TestTheLengthOfBlocksIsRemembered fails without this.
-func (s *site) backOff(a *address, r Refusal, now time.Time) time.Duration {
-	o, b := &s.outage, a.block
-	if o.refusals == 0 {
-		o.began = now
-	}
-	o.last = now
-	o.refusals++
-	o.held = r.Confirmed
+func (s *site) backOff(a *address, v Attempt, r Refusal) time.Duration {
+	o, b, now := &s.outage, a.block, v.Now
 	if b.step == 0 {
 		b.step = r.LastBackoff // Another proxy with that exit, or an earlier process, has begun the series.
 	}
@@ -96,11 +94,13 @@ func (s *site) backOff(a *address, r Refusal, now time.Time) time.Duration {
 	if r.Confirmed && b.last.IsZero() && r.LastBackoff == 0 { // The client has made its own pause, and finds an outage itself.
 		b.step = min(b.step, max(2*b.next.interval(), firstBackoff/pauseFactor/2))
 	}
+	b.step = max(b.step, s.banBackoff(a, v, r))
 	backoff := max(b.step, s.blockLeft(a, now))
 	b.asked = r.RetryAfter > 0
 	switch {
 	case b.asked:
 		backoff = r.RetryAfter
+	case b.apart:
 	case o.lasts() && o.held: // It may be the usual blocks, which each request renews at some sites.
 		backoff, b.step = min(max(firstBackoff, s.blockLeft(a, now)), shortWindow), firstBackoff
 	case o.lasts() && len(s.addresses) > 1:
@@ -109,6 +109,44 @@ func (s *site) backOff(a *address, r Refusal, now time.Time) time.Duration {
 	backoff, b.step = min(backoff, r.MaxBackoff), min(b.step, r.MaxBackoff)
 	b.last, a.backoffEnd = now, now.Add(backoff)
 	return backoff
+}
+
+// banBackoff returns the least backoff of an address that is banned while others are served, or 0.
+func (s *site) banBackoff(a *address, v Attempt, r Refusal) time.Duration {
+	rounds := min(banRounds*s.rotation(v), maxBanBackoff)
+	switch {
+	case !r.Confirmed:
+		return 0
+	case s.shuns(a):
+		return max(rounds, minBanBackoff)
+	case s.bans.kind == singleBans && (a.block.apart || a.block.wave == nil):
+		return rounds
+	}
+	return 0
+}
+
+// shuns reports whether the target has served others, but never a refused address. A limit that all addresses share refuses new ones too, so that
+// counts only while those that the target has served are not refused, or their bans are explained.
+func (s *site) shuns(a *address) bool {
+	return !a.served && s.pages > 0 && s.bans.kind != curedBlocks && s.bans.test.began.IsZero()
+}
+
+// isApart reports whether the target serves others while it refuses an address, and is not known to have a limit.
+func (s *site) isApart(a *address) bool {
+	return s.shuns(a) || (s.bans.kind != curedBlocks && s.accepted.After(a.block.began))
+}
+
+// add takes a refusal.
+func (o *outage) add(v Attempt, r Refusal) {
+	if o.refusals == 0 {
+		o.began = v.Now
+	}
+	if o.refusals == 0 || v.Sent.After(o.sent) {
+		o.sent = v.Sent
+	}
+	o.last = v.Now
+	o.refusals++
+	o.held = r.Confirmed
 }
 
 // blockLeft returns for how long a usual block would go on, if an address that the target has served is refused again. A site
@@ -210,7 +248,7 @@ func quotaCost(block time.Duration) time.Duration { return block / approachGrowt
 func (s *site) release(a *address, o outage, end time.Time, taught bool) {
 	if b := a.block; b == nil {
 		a.cycle, a.mean = cycle{}, mean{}
-	} else if !b.last.Before(o.began) && !b.asked {
+	} else if !b.last.Before(o.began) && !b.asked && !b.apart {
 		b.unrelated = false
 		b.next = a.learner
 		b.explained = true

@@ -48,6 +48,11 @@ func (s *site) settle(now time.Time) {
 	if a := s.fastest(); a != nil && a.interval() > pauseFactor*s.fresh.interval() {
 		s.fresh = a.learned()
 	}
+	if s.bans.kind == harshLimit { // An address would not survive a refusal of its own, so it follows every lesson.
+		for _, a := range s.addresses {
+			a.lessonsLeft = max(a.lessonsLeft, 1)
+		}
+	}
 	s.refusedAt, s.slowed = l.at, l.time
 	s.slowdowns++
 	s.scout.postpone(now)

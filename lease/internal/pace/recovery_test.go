@@ -1,6 +1,7 @@
 package pace
 
 import (
+	"maps"
 	"math/rand/v2"
 	"testing"
 	"time"
@@ -94,9 +95,29 @@ func TestSingleBansSlowNoOtherAddress(t *testing.T) {
 func TestBansAtOneCountKeepTheOthersSlow(t *testing.T) {
 	c := confirming(12, Denied)
 	c.run(10*time.Second, always)
-	c.run(2*time.Minute, func(address int, _ time.Time) bool { return address%2 == 0 })
-	if got := c.interval("0"); got < 1300*time.Millisecond {
-		t.Errorf("half of the addresses were banned at 1s, and the others are back at %v", got)
+	allows, banned := buckets(1200*time.Millisecond), map[int]bool{}
+	c.run(2*time.Minute, func(address int, now time.Time) bool {
+		banned[address] = banned[address] || address%2 == 1 || !allows(address, now)
+		return !banned[address]
+	})
+	maps.DeleteFunc(banned, func(address int, is bool) bool { return !is || address%2 == 1 })
+	if got := c.interval("new"); got < 1300*time.Millisecond || len(banned) != 1 {
+		t.Errorf("half of the addresses were banned at 1s; the others are back at %v, and %d were banned, want only the scout", got, len(banned))
+	}
+}
+
+func TestScoutUndoesTheSlowdownAfterBans(t *testing.T) {
+	for _, kind := range []RefusalKind{Denied, TooMany, Unavailable} {
+		c, survivors := confirming(12, kind), func(address int, _ time.Time) bool { return address%2 == 0 }
+		c.run(10*time.Second, always)
+		c.run(10*time.Second, survivors)
+		if c.interval("0") == 0 {
+			t.Errorf("kind %d: the others do not slow down at first", kind)
+		}
+		c.run(80*time.Second, survivors)
+		if paces := c.Summaries(c.now); len(paces) > 0 {
+			t.Errorf("kind %d: the bans are still described as a pace: %+v", kind, paces)
+		}
 	}
 }
 

@@ -23,10 +23,11 @@ type site struct {
 	paced     int     // addresses with an interval
 	rate      float64 // their requests per second
 
-	sent   time.Time     // the time of the latest request
-	gap    time.Duration // the mean time between recent requests
-	pages  int
-	served time.Time // when the latest page was reported
+	sent     time.Time     // the time of the latest request
+	gap      time.Duration // the mean time between recent requests
+	pages    int
+	served   time.Time // when the latest page was reported
+	accepted time.Time // the time of the latest request that was served
 
 	fresh        learner // the pace for new addresses, which is that of the fastest ones
 	lesson       lesson
@@ -101,6 +102,9 @@ func (s *site) drop(a *address) {
 	if s.scout.address == a {
 		s.scout.address = nil
 	}
+	if s.bans.test.scout == a {
+		s.bans.test.scout = nil
+	}
 	a.learner, a.block = learner{}, nil
 	s.count(a)
 	s.speeds.clear(&a.speed)
@@ -153,6 +157,9 @@ func (s *site) limitsOf(v Attempt) Limits {
 		if l.Scout {
 			l.MaxConcurrent = s.concurrency.next()
 		}
+		if a == s.bans.test.scout {
+			l.Scout, l.MaxConcurrent = true, s.bans.test.concurrency()
+		}
 		l.Scout = l.Scout || s.trustsRefusals(v.Now)
 		if l.Counted {
 			l.Steady = s.short.within(a.quota, v.Now)
@@ -162,7 +169,7 @@ func (s *site) limitsOf(v Attempt) Limits {
 		}
 	}
 	l.Steady = l.Interval
-	if fresh > 0 && l.Interval > 0 {
+	if fresh > 0 && l.Interval > 0 && s.bans.test.scout == nil {
 		rate := s.rate + float64(max(v.Proxies-s.paced, 0))/fresh.Seconds() + s.spareRate()
 		// Long backoffs lower the rate, but a proxy that joins must not wait for them.
 		l.Spacing = max(l.Spacing, min(scale(time.Second, 1/(minSlowdown*rate)), max(fresh, maxOutageSpacing)))
@@ -185,6 +192,8 @@ func (s *site) spareRate() float64 {
 // TestALowerLimitIsNotTakenForNoise fails without this.
 func (s *site) intervalOf(a *address, v Attempt) time.Duration {
 	switch l := &s.lesson; {
+	case a == s.bans.test.scout:
+		return a.quota.Interval(v.InFlight, v.Now)
 	case a == s.scout.address:
 		return s.scoutInterval(a, v)
 	case a.derived: // It may be a bucket, which allows no more in a row than it has shown.
@@ -229,6 +238,9 @@ func (s *site) serve(a *address, v Attempt, q Stated) (reopened bool) {
 		s.fresh = s.fresh.served(gap, v.Configured)
 	}
 	s.served = v.Now
+	if v.Sent.After(s.accepted) {
+		s.accepted = v.Sent
+	}
 	s.noise.pages++
 	s.pages, s.period.pages = s.pages+1, s.period.pages+1
 	if s.pages == 1 {
@@ -249,6 +261,7 @@ func (s *site) serve(a *address, v Attempt, q Stated) (reopened bool) {
 		s.undoIfFutile(v.Now)
 		s.noteLongCycle(a)
 		s.noteQuota(a, v, q)
+		s.advanceBanTest(a, v)
 		s.advanceScout(a, v)
 		s.count(a)
 		s.saveIfDue(a, v.Now)
@@ -374,12 +387,14 @@ func (s *site) refuse(a *address, v Attempt, r Refusal) time.Duration {
 	if a.block == nil {
 		s.slowDown(a, v, r, unrelated)
 	}
-	if s.outage.refusals == 0 || v.Sent.After(s.outage.sent) {
-		s.outage.sent = v.Sent
-	}
+	a.block.apart = s.isApart(a)
 	s.judgeBan(a, v.Now)
-	backoff := s.backOff(a, r, v.Now)
-	if r.Confirmed && r.Kind != Silent { // Silence is always reported late.
+	s.bans.test.refuse(r, v.Now)
+	if !a.block.apart {
+		s.outage.add(v, r)
+	}
+	backoff := s.backOff(a, v, r)
+	if r.Confirmed && r.Kind != Silent && !a.block.apart { // Silence is always reported late.
 		s.outage.backdate(v, s.served)
 	}
 	a.block.due = v.Sent.Add(backoff)
@@ -404,8 +419,8 @@ func (s *site) slowDown(a *address, v Attempt, r Refusal, unrelated bool) {
 	s.noteRefused(a, v, r)
 	a.block = &block{began: v.Now, next: a.learner, confirmed: r.Confirmed}
 	s.refusalKinds.beginBlock(a, r.Kind, unrelated, v.Now)
-	s.joinWave(a)
-	a.block.explained = a.block.unrelated || s.explains(a, v)
+	known := s.classifyBlock(a, v)
+	a.block.explained = a.block.unrelated || s.explains(a, v) || known
 	a.blocks++
 	if !a.block.explained && !r.Confirmed {
 		s.excuseNoise(a, v)

@@ -9,6 +9,7 @@
 //     behind, whether the target counts by address, by network or over all (lesson.go).
 //   - A refusal of another kind than that of the limit (kind.go), the ban of a single address (ban.go) and errors that go on at any pace
 //     (relapse.go) leave no slowdown behind.
+//   - A slowdown after bans is tested by one address at full speed, and undone if that is served (bantest.go).
 //   - A quota that the target states, or that follows from a Retry-After, is spent without refusals (quota.go).
 //   - One address runs ahead from time to time, and so shows whether the limit still holds (scout.go).
 //
@@ -134,6 +135,8 @@ func (t *Table) HasServed(p Pair) bool {
 type Page struct {
 	// Reopened reports whether the target has refused all addresses until now. The last Spacing is then void.
 	Reopened bool
+	// Scouts reports whether the address has begun to run at full speed. The last Interval and Spacing are then void.
+	Scouts bool
 	// Counted is as in [Limits].
 	Counted bool
 	// Lag is how long the proxy should be offered last, because it is slow. It is 0 if it is not, or if took is unknown.
@@ -150,7 +153,7 @@ func (t *Table) Served(v Attempt, took time.Duration, q Stated) Page {
 		t.markLimiting(s)
 	}
 	reopened := s.serve(a, v, q)
-	return Page{Reopened: reopened, Counted: a.quota.Limit > 0, Lag: s.speeds.judge(&a.speed, took, len(s.addresses))}
+	return Page{Reopened: reopened, Scouts: a == s.bans.test.scout && s.bans.test.fetched == 0, Counted: a.quota.Limit > 0, Lag: s.speeds.judge(&a.speed, took, len(s.addresses))}
 }
 
 // Refusal is what the store knows about a refusal.

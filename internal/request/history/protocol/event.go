@@ -78,6 +78,7 @@ type Keys struct {
 	URL         string `json:"URL,omitzero"`
 	Home        bool   `json:"Home,omitzero"`
 	Asset       bool   `json:"Asset,omitzero"`
+	Once        bool   `json:"Once,omitzero"`
 	Client      string `json:"Client,omitzero"`
 	Process     string `json:"Process,omitzero"`
 	Keys        string `json:"Keys,omitzero"`

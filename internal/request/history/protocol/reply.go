@@ -62,6 +62,7 @@ type Verdict struct {
 	Compared bool       `json:"Compared"`
 	Held     bool       `json:"Held"`
 	Final    bool       `json:"Final,omitzero"`
+	Unproven bool       `json:"Unproven,omitzero"`
 	Check    string     `json:"Check"`
 	Reported []Reported `json:"Reported"`
 }
@@ -78,4 +79,5 @@ type RetryAdvice struct {
 	Budget     int           `json:"Budget"`
 	Bars       []Bar         `json:"Bars"`
 	QuotaReset time.Duration `json:"QuotaReset"`
+	NewSession bool          `json:"NewSession,omitzero"`
 }

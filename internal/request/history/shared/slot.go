@@ -11,6 +11,9 @@ import (
 type Slot struct {
 	// Repeat returns the lease.Repeat of a target. It is nil if the rules are in another process.
 	Repeat func(target string) string
+	// NewSession reports whether the store has created the session of an open lease, and has had no success for it. A restored session may have
+	// a login. It is nil if the sessions are in another process.
+	NewSession func(lease string) bool
 	// Sync waits until all changes of the store so far are durable. It is nil unless the store heeds [Slot.Batched].
 	Sync func(context.Context) error
 	// LoadReach, SaveReach, EndCaution and Unlearn are as in blame.Config. They are nil if the paces are in another process.

@@ -1,0 +1,119 @@
+package pace
+
+import "time"
+
+const (
+	// firstBanPause follows a scout that is refused. Some sites ban each address after a number of pages of its own, so that proves no limit.
+	firstBanPause = 2 * time.Minute
+	// proxiesPerScout gives a large fleet several scouts before that pause.
+	proxiesPerScout = 33
+)
+
+// banTest tests the slowdown that follows bans. That is right at first, because the other addresses may be next. But bans often have nothing to
+// do with the pace, so one scout runs at full speed. If the site has a limit, that costs this one address.
+//
+// The zero value has no bans. A site that serves a refused address again has a limit of the usual kind, which ends the test.
+type banTest struct {
+	began time.Time // when the first block began
+	pages int       // the most that a blocked address has had in its last minute
+	due   time.Time // when a scout may start, or zero while the blocks may be brief
+
+	scout   *address // or nil
+	since   time.Time
+	fetched int
+	failed  int           // the scouts that were refused
+	pause   time.Duration // after the last of those, or 0
+
+	// A scout has passed, with so many pages in a minute. Until a time, the pace does not explain the ban of an address with fewer.
+	safe      int
+	safeUntil time.Time
+}
+
+// lastMinute estimates the pages that an address has had in the minute before its latest request.
+func (a *address) lastMinute() int {
+	return min(a.cycle.pages, int(time.Minute/max(a.gap, time.Millisecond)))
+}
+
+// covers reports whether a scout has lately been faster than an address, so that the pace does not explain its ban.
+func (t *banTest) covers(a *address, now time.Time) bool {
+	return now.Before(t.safeUntil) && a.lastMinute() <= t.safe
+}
+
+// beginBlock takes an address whose block may be due to its pace.
+func (t *banTest) beginBlock(a *address, now time.Time) {
+	if t.began.IsZero() {
+		t.began = now
+	}
+	if next := now.Add(firstBanPause / 2); t.pause > 0 && t.due.Before(next) { // While bans go on, the next scout may be among them.
+		t.due = next
+	}
+	t.pages = max(t.pages, a.lastMinute())
+}
+
+// fail ends the run of a scout that is refused.
+func (t *banTest) fail(v Attempt) {
+	t.scout = nil
+	t.failed++
+	if t.failed >= v.Proxies/proxiesPerScout {
+		t.pause = min(max(pauseFactor*t.pause, firstBanPause), TTL)
+		t.due = v.Now.Add(t.pause)
+	}
+}
+
+// refuse takes a refusal. The test is due once those have gone on for long, or one names a long wait.
+func (t *banTest) refuse(r Refusal, now time.Time) {
+	asked := r.Limit == 0 && r.RetryAfter >= banMemory/2
+	if at := t.began.Add(banAfter); t.due.IsZero() && !t.began.IsZero() && (asked || !now.Before(at)) {
+		t.due = at
+	}
+}
+
+// hasPassed reports whether the scout has had more pages than a limit would have allowed, even in two windows.
+func (t *banTest) hasPassed(now time.Time) bool {
+	return float64(t.fetched) > (t.minutes(now)+1)*float64(t.pages)+firstPages
+}
+
+func (t *banTest) minutes(now time.Time) float64 { return max(now.Sub(t.since).Minutes(), 1) }
+
+// concurrency returns how many requests the scout may have in flight. That grows, because a limit counts each of them as a refusal.
+func (t *banTest) concurrency() int { return 1 + t.fetched/pauseFactor }
+
+// classifyBlock takes a block that begins, and reports whether it says nothing new about the pace. Any other joins a wave.
+func (s *site) classifyBlock(a *address, v Attempt) (known bool) {
+	switch t := &s.bans.test; {
+	case a == t.scout:
+		s.bans.kind = harshLimit
+		t.fail(v)
+	case !s.shuns(a) && !t.covers(a, v.Now):
+		t.beginBlock(a, v.Now)
+		s.joinWave(a)
+		return false
+	}
+	return true
+}
+
+// advanceBanTest takes a page.
+//
+// TestBans of internal/tests/yield fails without this.
+func (s *site) advanceBanTest(a *address, v Attempt) {
+	switch t := &s.bans.test; {
+	case a == t.scout:
+		t.fetched++
+		if t.hasPassed(v.Now) {
+			s.acceptBans(v.Now)
+		}
+	case t.due.IsZero(), v.Now.Before(t.due), t.scout != nil && v.Now.Sub(t.scout.sent) < time.Minute:
+	case s.bans.kind != curedBlocks && !s.bans.restored && !v.Session && a.block == nil && a.learner.interval() > 0:
+		t.scout = a
+		t.since = v.Now
+		t.fetched = 0
+	}
+}
+
+// accepted returns the test after the bans have turned out not to follow the pace.
+func (t *banTest) accepted(now time.Time) banTest {
+	if t.scout == nil || !t.hasPassed(now) {
+		return banTest{safe: t.safe, safeUntil: t.safeUntil}
+	}
+	return banTest{safe: int(float64(t.fetched) / t.minutes(now)), safeUntil: now.Add(banMemory)}
+}
