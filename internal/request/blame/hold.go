@@ -13,6 +13,8 @@ const (
 	testShare = 8
 	// maxRetries is how often the client may ask again without waiting, for a URL whose refusal it has got in a test.
 	maxRetries = 5
+	// maxSearches is how many untried addresses test a hold after its pause.
+	maxSearches = 8
 	// confirmedSeries is how many confirmed refusals in a row begin a hold.
 	confirmedSeries = 4
 )
@@ -31,6 +33,7 @@ type hold struct {
 	next     time.Time // when a request may pass
 	asked    time.Time // until when the site has asked the caller to wait
 	cause    cause
+	searches int  // the tests through untried addresses that may still follow its pause
 	crowding bool // waiting requests have taken the workers of other sites
 
 	undecided time.Time // until when a canary request or a pause is finding the cause

@@ -95,7 +95,7 @@ func (v *Visit) returnTurn(a Answer, now time.Time) {
 // too, and one with a run of bad URLs serves it. TestOutage fails without it.
 func (v *Visit) notePassed(h *subject, l level, a Answer, now time.Time) Verdict {
 	switch c := &v.site.canary; {
-	case now.Before(h.hold.undecided):
+	case now.Before(h.hold.undecided), v.needsOtherAddress(h.hold, a, now):
 	case h.hold.cause == causeUnknown && v.site.areMostlyCleared(h.suspected()): // a bucket may have a token for the canary request
 		series := h.suspected()
 		h.hold = nil
@@ -203,6 +203,7 @@ func (v *Visit) blameURLs(h *subject, c check, a Answer, now time.Time) Verdict 
 	case pause > 0 && s.served <= h.hold.since:
 		s.canary.pauseEnd = now.Add(pause)
 		h.hold.next = s.canary.pauseEnd
+		h.hold.searches = maxSearches
 		h.hold.undecided = s.canary.pauseEnd
 		return Verdict{Held: true}
 	default:

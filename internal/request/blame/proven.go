@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"math/bits"
 	"slices"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/request/classify"
 )
 
 const (
@@ -28,6 +31,7 @@ type standing struct {
 	limited bool // too many were refused
 	samples int  // all such attempts
 
+	wave    int // the number of the first refusal of the first hold after a calm
 	since   int // the number of the first refusal of the latest hold; the address of an earlier page may be banned now
 	turns   int // how often an address was used or offered first
 	steered int // see maxSteered
@@ -49,6 +53,7 @@ func (st *standing) beginHold(first int) {
 		st.refused = 0
 		st.samples = 0
 		st.limited = false
+		st.wave = first
 	}
 	st.since = first
 }
@@ -118,8 +123,8 @@ func (r *refusal) isOfAddress() bool {
 
 func (r *refusal) deniesNewAddress() bool { return r.address.served == 0 && r.Kind.Denies() }
 
-// Preferred returns the proxies that the next attempt should get if they are free. The test of a hold prefers proven addresses, and where the
-// site bans, so do a request that cannot be repeated and one that has failed twice. The first retry takes the rotation, because a limit that
+// Preferred returns the proxies that the next attempt should get if they are free. Where the site may ban, proven addresses get the test of a
+// hold, a request that cannot be repeated and one that has failed twice. The first retry takes the rotation, because a limit that
 // bans would get too many at the addresses that are left. The crawl TestRecovery/harsh-large fails without that.
 func (v *Visit) Preferred() []string {
 	v.lock()
@@ -127,6 +132,8 @@ func (v *Visit) Preferred() []string {
 	st := &v.site.standing
 	switch h, _ := v.holding(); {
 	case v.Session:
+		return nil
+	case h != nil && !v.site.mayBeWave():
 		return nil
 	case h != nil, v.begun > 1 && st.mayBan():
 	case v.once && st.mayBan() && st.steered < maxSteered:
@@ -138,14 +145,45 @@ func (v *Visit) Preferred() []string {
 	return v.site.provenProxies()
 }
 
-// provenProxies returns those of the latest pages whose address is still proven. They take turns, because the site may have a limit too.
-func (s *site) provenProxies() (proxies []string) {
-	var proven []*address
+// mayBeWave reports whether a hold may be due to bans of single addresses, because the site has not served most of the refused ones again. A rate
+// limit has least left for the address that it has served last, so the first 429s do not count. The crawl TestUsualSites/fail2ban-images fails
+// without that.
+func (s *site) mayBeWave() bool {
+	st := &s.standing
+	return !st.limited && (2*st.returned < st.reported || st.reported == 0 && !s.refusesWith(classify.Limited))
+}
+
+// needsOtherAddress reports whether the denial of a hold's test is too little to find its cause: a proven address has not had the test yet, or
+// the site has denied a canary request and had its pause. Trying others before the pause would cost addresses at a limit that bans.
+// TestInstantRefusalsOfAWaveLoseNoPage of internal/tests/yield fails without it.
+func (v *Visit) needsOtherAddress(h *hold, a Answer, now time.Time) bool {
+	s := v.site
+	switch {
+	case !a.Kind.Denies() || v.Session || h.cause != causeUnknown || !s.mayBeWave():
+		return false
+	case len(s.proven()) > 0 && now.Sub(h.started) < checkTime:
+		return true
+	case h.searches == 0 || !s.canary.refused || len(v.address(a.Proxy, now).series(ofAddress)) > 1:
+		return false
+	}
+	h.searches--
+	h.next = now
+	return true
+}
+
+// proven returns the addresses of the latest pages that were served since the bans began, and not refused again.
+func (s *site) proven() (all []*address) {
 	for _, p := range s.pages {
-		if a := p.address; p.number > s.standing.since && len(a.series(ofAddress)) == 0 && !slices.Contains(proven, a) {
-			proven = append(proven, a)
+		if a := p.address; p.number > s.standing.wave && len(a.series(ofAddress)) == 0 && !slices.Contains(all, a) {
+			all = append(all, a)
 		}
 	}
+	return all
+}
+
+// provenProxies returns those of the proven addresses. They take turns, because the site may have a limit too.
+func (s *site) provenProxies() (proxies []string) {
+	proven := s.proven()
 	if len(proven) == 0 {
 		return nil
 	}

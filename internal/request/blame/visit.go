@@ -253,6 +253,13 @@ func (v *Visit) HasServed() bool {
 	return v.h.hosts.get(v.host^v.target.id, now)
 }
 
+// Usual returns the time that the site usually takes for a page, or 0 if that is unknown.
+func (v *Visit) Usual() time.Duration {
+	v.lock()
+	defer v.unlock()
+	return v.site.usual.median
+}
+
 // Budget returns the budget of the site for retries after a kind of failure.
 func (v *Visit) Budget(kind classify.Kind) Budget {
 	v.lock()

@@ -126,6 +126,7 @@ type RetryAdvice struct {
 	Budget     blame.Budget
 	Bars       []blame.Bar
 	QuotaReset time.Duration
+	Usual      time.Duration
 	// NewSession is the result of NewSession in [shared.Slot], for the last attempt.
 	NewSession bool
 }

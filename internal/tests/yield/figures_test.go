@@ -55,7 +55,8 @@ func TestFigures(t *testing.T) {
 			})
 		})
 		line, err := json.Marshal(map[string]any{
-			"pages": r.pages, "seconds": r.took.Seconds(), "lost": r.lost, "bans": r.bans, "paid": r.paid, "failed": !passed,
+			"pages": r.pages, "seconds": r.took.Seconds(), "lost": r.lost, "refusals": r.refusals, "bans": r.bans, "paid": r.paid,
+			"failed": !passed,
 		})
 		testenv.Check(t, err)
 		fmt.Printf("run %s\n", line)

@@ -63,7 +63,7 @@ func compare(t *testing.T, described crawl) comparison {
 func (c crawl) through(t *testing.T, mode func(*testing.T, *site) result) (r result) {
 	synctest.Test(t, func(t *testing.T) {
 		time.Sleep(seconds(c.seed))
-		r = mode(t, newSite(c.withDefaults(), nil))
+		r = mode(t, newSite(c.withDefaults(), traceOf(t)))
 	})
 	return r
 }

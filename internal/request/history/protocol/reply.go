@@ -79,5 +79,6 @@ type RetryAdvice struct {
 	Budget     int           `json:"Budget"`
 	Bars       []Bar         `json:"Bars"`
 	QuotaReset time.Duration `json:"QuotaReset"`
+	Usual      time.Duration `json:"Usual,omitzero"`
 	NewSession bool          `json:"NewSession,omitzero"`
 }
