@@ -1,6 +1,7 @@
 package blame
 
 import (
+	"slices"
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/request/classify"
@@ -13,6 +14,8 @@ const (
 	testShare = 8
 	// maxRetries is how often the client may ask again without waiting, for a URL whose refusal it has got in a test.
 	maxRetries = 5
+	// believedAfter is how many 429s of one URL in a row begin a hold. The default leaves one more attempt.
+	believedAfter = 3
 	// maxSearches is how many untried addresses test a hold after its pause.
 	maxSearches = 8
 	// confirmedSeries is how many confirmed refusals in a row begin a hold.
@@ -34,6 +37,8 @@ type hold struct {
 	asked    time.Time // until when the site has asked the caller to wait
 	cause    cause
 	searches int  // the tests through untried addresses that may still follow its pause
+	narrow   bool // it keeps back only the URLs that got 429, because the site may serve others
+	paused   bool // it has given those a pause
 	crowding bool // waiting requests have taken the workers of other sites
 
 	undecided time.Time // until when a canary request or a pause is finding the cause
@@ -92,6 +97,14 @@ func (h *subject) dropAbandoned(host digest, now time.Time) {
 		h.hold = nil
 	}
 }
+
+// keeps reports whether the hold keeps back a URL. h may be nil.
+func (h *subject) keeps(url digest) bool {
+	return h != nil && (!h.hold.narrow || slices.ContainsFunc(h.suspected(), func(r *refusal) bool { return r.url == url && r.believed }))
+}
+
+// isHeld reports whether it has a hold, other than one for a single URL that has not had its pause.
+func (h *subject) isHeld() bool { return h.hold != nil && (!h.hold.narrow || h.hold.paused) }
 
 // suspected returns the refusals of a hold.
 func (h *subject) suspected() []*refusal { return h.since(h.hold.first-1, ofSite) }

@@ -20,17 +20,24 @@ func (v *Visit) beginHoldIfDue(now time.Time) {
 	}
 	s.dropAbandoned(v.host, now)
 	c.dropAbandoned(v.host, now)
-	if s.hold != nil || c.hold != nil {
+	if s.isHeld() || c.isHeld() {
 		return
 	}
 	refusals := v.suspicious()
+	narrow := len(refusals) == 0
+	if narrow && s.hold == nil && c.hold == nil {
+		refusals = v.believedSeries()
+	}
 	if len(refusals) == 0 {
 		return
 	}
 	first := refusals[0]
-	s.standing.beginHold(first.number[ofSite])
+	if !narrow {
+		s.standing.beginHold(first.number[ofSite])
+		s.hold, c.hold = nil, nil
+	}
 	age := min(now.Sub(first.at), checkTime) // a cluster may reach far back, with pages in between
-	h := &hold{host: first.host, first: first.number[ofSite], since: s.attempts, began: now.Add(-age), started: now, next: now.Add(firstHold)}
+	h := &hold{host: first.host, first: first.number[ofSite], since: s.attempts, began: now.Add(-age), started: now, next: now.Add(firstHold), narrow: narrow}
 	if slices.ContainsFunc(refusals, func(r *refusal) bool { return r.host != first.host }) {
 		h.host = 0
 	}
@@ -58,6 +65,15 @@ func (v *Visit) suspicious() []*refusal {
 		return cluster
 	}
 	return nil
+}
+
+// believedSeries returns the 429s of the visit's URL since the site's last page, if they are enough for a hold.
+func (v *Visit) believedSeries() []*refusal {
+	own := slices.DeleteFunc(slices.Clone(v.site.series(ofSite)), func(r *refusal) bool { return r.url != v.url || !r.believed })
+	if len(own) < believedAfter {
+		return nil
+	}
+	return own
 }
 
 // holding returns the subject whose hold keeps back a visit, and its level. The subject is nil if there is none.
@@ -165,7 +181,11 @@ func (v *Visit) applyCause(h *subject, l level, a Answer, canary classify.Kind, 
 	if c.Canary == classify.None && h.hold.cause == causeSite {
 		c.Canary = a.Kind // as the canary request was, or would be
 	}
-	switch cause := c.cause(); cause {
+	cause := c.cause()
+	if h.hold.narrow && canary != a.Kind { // nothing shows that other URLs are refused
+		cause = causeURLs
+	}
+	switch cause {
 	case causeURLs:
 		return v.blameURLs(h, c, a, now)
 	case causeAddress:
@@ -173,6 +193,7 @@ func (v *Visit) applyCause(h *subject, l level, a Answer, canary classify.Kind, 
 		return Verdict{Confirmed: s.confirm(series)}
 	default:
 		h.hold.cause = cause
+		h.hold.narrow = false
 		v.planTest(h.hold, a, now)
 		return Verdict{Held: true, Confirmed: v.continueHold(h.hold, series, a, now)}
 	}
@@ -197,16 +218,26 @@ func (v *Visit) planTest(h *hold, a Answer, now time.Time) {
 // blameURLs ends a hold whose refusals seem due to their URLs, unless the site is due a pause.
 func (v *Visit) blameURLs(h *subject, c check, a Answer, now time.Time) Verdict {
 	s := v.site
+	idle := s.served <= h.hold.since
 	switch pause := s.canary.pause(c.Canary, v.Credentials, now); {
 	case h.hold.cause == causeSite: // the outage is over, and a new series needs a new check
 		h.served = h.attempts
-	case pause > 0 && s.served <= h.hold.since:
+	case idle && v.believes(a) && !h.hold.paused:
+		h.hold.narrow = true
+		h.hold.paused = true
+		h.hold.next = now.Add(minPause)
+		h.hold.undecided = h.hold.next
+		return Verdict{Held: true}
+	case idle && pause > 0 && !h.hold.narrow:
 		s.canary.pauseEnd = now.Add(pause)
 		h.hold.next = s.canary.pauseEnd
 		h.hold.searches = maxSearches
 		h.hold.undecided = s.canary.pauseEnd
 		return Verdict{Held: true}
 	default:
+		if h.hold.paused {
+			s.limitedURL = v.url
+		}
 		h.excused = now.Add(checkTime)
 		for _, r := range h.suspected() {
 			s.blameURL(r)
@@ -274,8 +305,9 @@ func (v *Visit) endHoldAfterPage(a Answer, cleared bool) []Refusal {
 		return nil
 	}
 	s, series, cause := v.site, h.suspected(), h.hold.cause
+	single := h.hold.narrow && len(countByURL(series)) == 1 // the comparisons can tell its refusals from chance
 	v.reopen(h, l)
-	if !cleared || cause != causeUnknown || len(series) == 0 || s.isOfPart(series) {
+	if single || !cleared || cause != causeUnknown || len(series) == 0 || s.isOfPart(series) {
 		return nil
 	}
 	return s.confirmAll(series)

@@ -133,9 +133,9 @@ func (v *Visit) Preferred() []string {
 	switch h, _ := v.holding(); {
 	case v.Session:
 		return nil
-	case h != nil && !v.site.mayBeWave():
+	case h.keeps(v.url) && !v.site.mayBeWave():
 		return nil
-	case h != nil, v.begun > 1 && st.mayBan():
+	case h.keeps(v.url), v.begun > 1 && st.mayBan():
 	case v.once && st.mayBan() && st.steered < maxSteered:
 		st.steered++
 	default:

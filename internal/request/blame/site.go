@@ -24,8 +24,9 @@ type site struct {
 	reopened   int           // the value of attempts when a page has last ended its hold
 	asked      time.Duration // the longest Retry-After of late that was not that of a URL
 	totals     totals
-	waitHelped bool // it has served a URL long after refusing it
-	badURLs    bool // a refusal is blamed on its URL, and no page has shown that to be wrong
+	waitHelped bool   // it has served a URL long after refusing it
+	limitedURL digest // one that got 429 even after a pause, and has not been served since, or 0
+	badURLs    bool   // a refusal is blamed on its URL, and no page has shown that to be wrong
 
 	// The last cluster of the whole site that was confirmed.
 	confirmedAt    time.Time
@@ -121,6 +122,9 @@ func (s *site) noteSpread() {
 
 // clear notes that a URL was served, and returns its earlier refusals. These are cleared: their URL was not the cause.
 func (s *site) clear(url digest) (cleared []*refusal) {
+	if url == s.limitedURL {
+		s.limitedURL = 0
+	}
 	for _, r := range s.refusals {
 		if r.url == url && !r.cleared {
 			r.cleared = true

@@ -123,7 +123,7 @@ func (v *Visit) Hold() Wait {
 	defer v.unlock()
 	v.locate(now)
 	h, _ := v.holding()
-	if h == nil {
+	if !h.keeps(v.url) {
 		return v.quotaWait(now)
 	}
 	lastElsewhere := fetch(&v.h.clients, v.client, now).servedBesides(v.target.id)

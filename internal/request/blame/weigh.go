@@ -53,8 +53,8 @@ type Verdict struct {
 	Held bool
 	// Final reports whether the client should get the answer, without another attempt.
 	Final bool
-	// Unproven reports whether the address is probably banned, so that its refusal says nothing about the URL.
-	Unproven bool
+	// Inconclusive reports whether the refusal says nothing about the URL, because its address is probably banned or at its limit.
+	Inconclusive bool
 	// Check is a request to send through the same proxy immediately, if any. The caller passes the result to [Visit.Checked].
 	Check Canary
 }
@@ -91,7 +91,7 @@ func (v *Visit) Weigh(a Answer) Verdict {
 	}
 	r := v.addRefusal(a, now)
 	verdict = v.noteRefusal(r, a, now)
-	verdict.Unproven = v.site.isUnproven(r) && !v.Session
+	verdict.Inconclusive = (v.site.isUnproven(r) || v.site.isAmongLimited(r)) && !v.Session
 	verdict.Confirmed = v.adjustReach(a, verdict.Confirmed, now)
 	verdict.Compared = v.decides(a, now)
 	return verdict
@@ -208,6 +208,7 @@ func (v *Visit) addRefusal(a Answer, now time.Time) *refusal {
 	r.banned = s.seemsBanned(at)
 	r.Inferred = v.isInferred(a)
 	r.cleared = a.Final && a.Kind == classify.Limited && !r.Inferred
+	r.believed = v.believes(a)
 	r.keepsSession = v.keepsSession(r)
 	if v.Session && r.Inferred && a.isTooMany() { // the bar outlasts any hold, and a session does not move for one URL
 		r.retries = maxRetries
@@ -228,6 +229,13 @@ func (v *Visit) addRefusal(a Answer, now time.Time) *refusal {
 	return r
 }
 
+// believes reports whether an answer is a 429 that is taken for a rate limit until a pause has shown otherwise. All addresses may reach a slow limit
+// together, and a canary request may miss a limit on one route. A Retry-After, a key and a fixed pace have rules of their own.
+// TestFirstPagesWaitForTheirLimit of internal/tests/yield fails without it.
+func (v *Visit) believes(a Answer) bool {
+	return a.isTooMany() && v.site.limitedURL == 0 && a.RetryAfter == 0 && v.Keys == "" && !a.Pacing.Fixed && !a.Final && !a.NoCanary
+}
+
 // keepsSession reports whether a sticky session with a login should wait out a block at its address. A block may be over in seconds, and many
 // sites end a login that moves. TestClusters fails without it.
 func (v *Visit) keepsSession(r *refusal) bool {
@@ -241,7 +249,7 @@ func (v *Visit) keepsSession(r *refusal) bool {
 // noteRefusal compares a refusal, and may begin a hold.
 func (v *Visit) noteRefusal(r *refusal, a Answer, now time.Time) (verdict Verdict) {
 	s := v.site
-	if h, l := v.passed(a); h != nil {
+	if h, l := v.passed(a); h != nil && (!h.hold.narrow || v.turnOf == h.hold) {
 		verdict = v.notePassed(h, l, a, now)
 		verdict.Final = h.hold.isTested(now) && v.turnOf == h.hold // others were waiting for a proxy when it began
 		if verdict.Final {
@@ -255,7 +263,7 @@ func (v *Visit) noteRefusal(r *refusal, a Answer, now time.Time) (verdict Verdic
 		v.beginHoldIfDue(now)
 	}
 	h, _ := v.holding()
-	verdict.Held = h != nil
+	verdict.Held = h.keeps(v.url)
 	return verdict
 }
 

@@ -59,8 +59,8 @@ type Verdict struct {
 	Held bool
 	// Excused reports whether a spent quota explains its refusal, so that it uses up no retry.
 	Excused bool
-	// Unproven reports whether its address is probably banned, so that it uses up no retry either.
-	Unproven bool
+	// Inconclusive reports whether its refusal says nothing about its URL, so that it uses up no retry either.
+	Inconclusive bool
 	// Final reports whether the client should get its answer, without another attempt.
 	Final bool
 	// MovedLink reports whether its signed link may have been issued to another address.

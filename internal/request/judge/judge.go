@@ -138,7 +138,7 @@ func (h *hearing) compare(ctx context.Context, a *Attempt, result classify.Resul
 	a.past, v.Compared = weighed.Past, weighed.Compared
 	a.past.ServedTarget = a.past.ServedTarget || result.BrokeOff // the proxy has reached the site, so one failure shows little
 	v.Final = v.Final || weighed.Final
-	v.Unproven = weighed.Unproven
+	v.Inconclusive = weighed.Inconclusive
 	if weighed.Check != "" {
 		answer.Canary = new(h.canary(ctx, a, weighed.Check))
 		weighed = h.Visit.Weigh(ctx, answer)

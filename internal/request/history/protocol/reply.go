@@ -58,13 +58,13 @@ type Bar struct {
 
 // Verdict answers Event.Answer.
 type Verdict struct {
-	Past     Past       `json:"Past"`
-	Compared bool       `json:"Compared"`
-	Held     bool       `json:"Held"`
-	Final    bool       `json:"Final,omitzero"`
-	Unproven bool       `json:"Unproven,omitzero"`
-	Check    string     `json:"Check"`
-	Reported []Reported `json:"Reported"`
+	Past         Past       `json:"Past"`
+	Compared     bool       `json:"Compared"`
+	Held         bool       `json:"Held"`
+	Final        bool       `json:"Final,omitzero"`
+	Inconclusive bool       `json:"Inconclusive,omitzero"`
+	Check        string     `json:"Check"`
+	Reported     []Reported `json:"Reported"`
 }
 
 // Reported is a refusal that the server has reported to its store.

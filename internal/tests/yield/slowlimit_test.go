@@ -1,0 +1,66 @@
+package yield
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
+)
+
+// A few addresses reach a slow limit together, before anything is known about the site. A canary request misses a limit on one route.
+func TestFirstPagesWaitForTheirLimit(t *testing.T) {
+	testenv.Simulation(t)
+	economize(t)
+	for name, only := range map[string]func(*request) bool{"site": nil, "route": isDocument} {
+		for _, perMinute := range []int{6, 30} {
+			for _, size := range [][2]int{{1, 1}, {3, 1}, {3, 2}, {3, 8}, {12, 1}, {12, 16}} {
+				l := limit{kind: mocknet.Bucket, n: 3, period: 3 * time.Minute / time.Duration(perMinute), refusal: atOnceWith(429), only: only}
+				t.Run(fmt.Sprintf("%s-%d-p%d-w%d", name, perMinute, size[0], size[1]), func(t *testing.T) {
+					for seed := 1; seed <= 5; seed++ {
+						c := nearSite(l.behaviour(), size[0], size[1]).with(func(c *crawl) { c.job, c.seed = 9*size[0], seed })
+						if r := c.through(t, withFleet); r.pages != c.job {
+							t.Errorf("seed %d: %d of %d pages have arrived", seed, r.pages, c.job)
+						}
+					}
+				})
+			}
+		}
+	}
+}
+
+// The price of that is one pause for the first such URL, and none for the requests that the site serves.
+func TestURLsThatAlwaysGet429CostOnePause(t *testing.T) {
+	testenv.Simulation(t)
+	economize(t)
+	isBad := func(r *request) bool { return strings.HasSuffix(r.path, "7") }
+	withCookie := func(h http.Header, _, _ int) { h.Set("Cookie", "visitor=1") }
+	for name, header := range map[string]func(http.Header, int, int){"plain": nil, "cookie": withCookie} {
+		t.Run(name, func(t *testing.T) {
+			run := func(status, workers int, think time.Duration) result {
+				c := nearSite(when(isBad, atOnceWith(status)), 3, workers)
+				return c.with(func(c *crawl) { c.job, c.header, c.think = 400, header, think }).through(t, withFleet)
+			}
+			// A 503 gets the same retries, and no pause.
+			got, plain := run(429, 1, 0), run(503, 1, 0)
+			if got.pages != plain.pages || got.took > plain.took+seconds(20) {
+				t.Errorf("one worker gets %d pages in %v, and %d in %v with 503", got.pages, got.took, plain.pages, plain.took)
+			}
+			got, plain = run(429, 2, seconds(4)), run(503, 2, seconds(4))
+			if got.pages != plain.pages || got.stall > seconds(6) {
+				t.Errorf("two workers get %d pages of 4 s, and none for %v; with 503 they get %d", got.pages, got.stall, plain.pages)
+			}
+		})
+	}
+}
+
+func isDocument(r *request) bool { return !strings.HasSuffix(r.path, "/") }
+
+// nearSite returns a crawl by a patient client that retries nothing.
+func nearSite(b behaviour, proxies, workers int) crawl {
+	return crawl{answers: b, exits: slices.Repeat([]exit{{trip: 5 * time.Millisecond}}, proxies), workers: workers, once: true, timeout: 180, length: 1800}
+}
