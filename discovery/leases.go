@@ -38,6 +38,7 @@ func (a *api) acquire(w http.ResponseWriter, r *http.Request) error {
 		Fallback: body.Fallback,
 		Stay:     wire.Duration(body.StaySeconds),
 		Follows:  body.Follows,
+		Movable:  prefers(r, wire.PreferMovable),
 		Client:   cmp.Or(body.Client, clientOf(r).Name),
 		Owner:    a.ownerOf(clientOf(r), body.Client),
 	}
@@ -48,7 +49,7 @@ func (a *api) acquire(w http.ResponseWriter, r *http.Request) error {
 	var reply json.RawMessage
 	err := a.await(w, r, wire.Duration(body.WaitSeconds), func(ctx context.Context, wait time.Duration) (err error) {
 		request.Wait = wait
-		if r.Header.Get("Prefer") == wire.PreferTransient {
+		if prefers(r, wire.PreferTransient) {
 			ctx = a.history.Brief(ctx, request)
 		}
 		grant, reply, err = a.acquireWithHistory(ctx, clientOf(r), body.History, request)
@@ -67,6 +68,18 @@ func (a *api) acquire(w http.ResponseWriter, r *http.Request) error {
 	answer.History = reply
 	writeJSON(w, http.StatusCreated, answer)
 	return nil
+}
+
+// prefers reports whether the header Prefer of a request lists a value.
+func prefers(r *http.Request, value string) bool {
+	for _, line := range r.Header.Values("Prefer") {
+		for listed := range strings.SplitSeq(line, ",") {
+			if strings.TrimSpace(listed) == value {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // ownerOf returns the team of a request, which is the name of a token. A gateway whose token has no name passes on the names of its
@@ -288,16 +301,17 @@ func showLease(l lease.Lease) wire.Lease {
 			ConstantExit:   p.ConstantExit,
 			MaxConnections: p.MaxConnections,
 		},
-		Target:      l.Target,
-		ExpiresAt:   l.Expires.UTC().Truncate(time.Millisecond),
-		TTLSeconds:  int64(l.TTL / time.Second),
-		Incarnation: l.Incarnation,
-		Exit:        l.Exit,
-		Country:     l.Country,
-		Paced:       l.Paced,
-		Draining:    l.Draining,
-		Fallback:    l.Fallback,
-		HasFallback: l.HasFallback,
+		Target:        l.Target,
+		ExpiresAt:     l.Expires.UTC().Truncate(time.Millisecond),
+		TTLSeconds:    int64(l.TTL / time.Second),
+		Incarnation:   l.Incarnation,
+		Exit:          l.Exit,
+		Country:       l.Country,
+		Paced:         l.Paced,
+		Draining:      l.Draining,
+		ProbingMillis: l.Probing.Milliseconds(),
+		Fallback:      l.Fallback,
+		HasFallback:   l.HasFallback,
 		Pacing: wire.Pacing{
 			IntervalSeconds: l.Pacing.Interval.Seconds(), Scout: l.Pacing.Scout, Fixed: l.Pacing.Fixed,
 			MaxCooldownSeconds: l.Pacing.MaxCooldown.Seconds(), IgnoreRetryAfter: l.Pacing.IgnoreRetryAfter,

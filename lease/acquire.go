@@ -155,7 +155,7 @@ func (m *Memory) tryGrant(r *request, probe probeWait, now time.Time) (acquireRe
 		return acquireResult{}, refusal
 	}
 	probe = m.stale.waitFor(proxies, probe, now)
-	if probe.check != nil {
+	if probe.check != nil && !m.stale.letsPass(r, probe) {
 		return acquireResult{probe: probe}, nil
 	}
 	return m.grant(proxies, r, now), nil
@@ -360,6 +360,7 @@ func (m *Memory) open(p *member, r *request, now time.Time) *held {
 	h.expires = now.Add(r.TTL)
 	h.transient, h.brief = r.unlogged(), r.brief
 	h.spread = r.Spread
+	h.probing = p.check.running()
 	h.country = r.countryOn(p.candidate)
 	h.client = r.Client
 	h.owner = r.owner

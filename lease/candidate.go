@@ -39,7 +39,7 @@ type Candidate struct {
 	Starting bool
 	// Stale marks a Healthy proxy that has not been probed lately, because there were few requests. It is offered last; with
 	// Config.Confirm, only once a request has wanted it. A request that would get it waits for a probe, even without Request.Wait: see
-	// Config.Active and Config.Confirm. Defaults to false.
+	// Config.Active, Config.Confirm and Request.Movable. Defaults to false.
 	Stale bool
 	// Draining makes the proxy count as unhealthy, and sets Lease.Draining in renewals. Defaults to false.
 	Draining bool

@@ -25,6 +25,7 @@ type held struct {
 	brief   bool            // the log gets it if it lasts
 	detour  bool            // the session has another proxy until this lease reports OK
 	idle    bool            // see Idler
+	probing bool            // it was granted during the probe of its proxy; not logged
 	spread  bool            // see Request.Spread; not logged
 
 	siblingBanned bool // another lease of its session has reported a ban of its exit; not logged
@@ -51,9 +52,13 @@ func (h *held) lease() Lease {
 	if h.vendor != nil {
 		session = h.vendor.name
 	}
+	var probing time.Duration
+	if h.probing {
+		probing = probeTime(h.proxy.candidate)
+	}
 	return Lease{ID: h.id, Proxy: h.granted.Endpoint.filled(session, h.country), Target: h.target.name(), Expires: h.expires, TTL: h.ttl,
 		Incarnation: h.granted.Incarnation, Exit: h.granted.Exit, Paced: h.paced, Draining: h.proxy.candidate.Draining || h.fallback.isOver(),
-		Fallback: h.granted.Fallback, HasFallback: h.hasFallback, Pacing: h.pacing, Country: h.country}
+		Fallback: h.granted.Fallback, HasFallback: h.hasFallback, Pacing: h.pacing, Country: h.country, Probing: probing}
 }
 
 // loggedRequest returns the parts of its request that outlast the grant. It names the session by its ID.

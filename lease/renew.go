@@ -71,7 +71,9 @@ func (m *Memory) renew(id string, ttl time.Duration, now time.Time) (Lease, erro
 	for _, c := range h.trials {
 		m.touched.exit(c.exit)
 	}
-	return h.lease(), nil
+	renewed := h.lease()
+	renewed.Draining = renewed.Draining || h.hasFailedProbe()
+	return renewed, nil
 }
 
 // Release ends a lease.

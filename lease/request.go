@@ -22,6 +22,11 @@ type request struct {
 // unlogged reports whether the log does not get the grant.
 func (r *request) unlogged() bool { return r.Transient || r.brief }
 
+// skipsProbe reports whether the request may get a stale proxy during its probe.
+func (r *request) skipsProbe() bool {
+	return r.Movable && r.count() == 1 && r.Session == "" && r.Follows == "" && r.Selector[index.Country] == ""
+}
+
 // restoredRequest is the inverse of request.record.
 func restoredRequest(r *Request) request { return request{Request: *r, key: targetKey(r.Target)} }
 
@@ -102,6 +107,7 @@ func (t requestTable) add(a *grantedRequest) {
 	a.Selector = maps.Clone(a.Selector)                                           // The caller may change its map.
 	a.Exclude, a.Spread, a.Stay, a.Fallback, a.Follows = nil, false, 0, false, "" // These matter only until the grant.
 	a.Prefer = nil
+	a.Movable = false
 	a.Client = ""
 	a.Owner = ""
 	a.Attempt = 0

@@ -10,7 +10,7 @@ import (
 )
 
 // A stale proxy keeps its place in the order, so that a slow crawl rotates like a fast one. A request that is about to get one has it
-// probed first, and other requests pass it over meanwhile. If that probe is late, many proxies may have died together: then all stale
+// probed, and waits for that unless it is movable. Other requests pass it over meanwhile. If that probe is late, many proxies may have died together: then all stale
 // ones are probed.
 //
 // An owner without Config.Confirm probes all stale proxies at any request. They are then offered last from the start.
@@ -128,11 +128,28 @@ func (t *staleTable) waitFor(proxies []*member, w probeWait, now time.Time) prob
 	return w
 }
 
+// letsPass reports whether a request need not wait for a check. After a late probe many proxies may be dead, so all requests wait.
+func (t *staleTable) letsPass(r *request, w probeWait) bool {
+	return r.skipsProbe() && w.check.running() && !w.check.all
+}
+
+// probeTime returns for how long a holder that has not waited for the probe of a proxy should expect its result. Its request is under way,
+// so it can give a slow proxy longer than a request that waits.
+func probeTime(c *Candidate) time.Duration { return max(checkTime(c), c.Latency*3/2) }
+
+// checkTime returns the time after which the probe of one proxy is late.
+func checkTime(c *Candidate) time.Duration { return min(max(3*c.Latency, minProbeWait), maxProbeWait) }
+
+// hasFailedProbe reports whether a lease was granted during a probe that has not passed.
+func (h *held) hasFailedProbe() bool {
+	return h.probing && (!h.proxy.candidate.Healthy || h.proxy.check != nil)
+}
+
 // checkEach has those of some proxies probed that are stale and without a check. It returns one of their running checks.
 func (t *staleTable) checkEach(proxies []*member) (running *check) {
 	for _, p := range proxies {
 		if p.check == nil && p.candidate.isStale() {
-			t.begin([]*member{p}, min(max(3*p.candidate.Latency, minProbeWait), maxProbeWait))
+			t.begin([]*member{p}, checkTime(p.candidate))
 			go t.config.Confirm(p.candidate.Key)
 		}
 		if p.check.running() {

@@ -114,6 +114,9 @@ type Request struct {
 	// Prefer lists proxies by [Endpoint.FullName]. A request for one lease gets the first that is free immediately, or else the choice of
 	// the policy. A session and Follows take precedence. A store may ignore it, and remote ones do. Defaults to none.
 	Prefer []string `json:"-"`
+	// Movable marks a holder that can take another proxy if this one is dead. Its request for one lease then does not wait for the probe
+	// of a stale proxy, unless it has a session or selects a country; see Lease.Probing. A store may ignore it. Defaults to false.
+	Movable bool `json:"-"`
 	// Client names the crawler that asks. Clients that wait for the same target take turns, so that one with many requests does not
 	// starve the others. A store may ignore it. Defaults to one unnamed client, or over the API to the name of the token.
 	Client string
@@ -159,6 +162,9 @@ type Lease struct {
 	// Draining reports whether the proxy is being taken out of service, or is a fallback proxy that is no longer needed. The holder
 	// takes another lease for new requests, and renews this one until its open requests have ended.
 	Draining bool
+	// Probing is how long the probe of the proxy may take, if a request with Request.Movable has not waited for it. A renewal after that
+	// time has Draining unless the probe has passed.
+	Probing time.Duration
 	// Fallback reports whether the proxy is a fallback proxy, and HasFallback whether the store has any.
 	Fallback, HasFallback bool
 	// Pacing describes how the store paces the target, as of the grant.

@@ -38,6 +38,7 @@ type call struct {
 	once       bool          // never repeat it
 	failFast   bool          // return a 503, because the caller retries
 	leader     bool          // prefer the leader's answer
+	movable    bool          // prefer a lease that does not wait for a probe
 	transient  bool          // prefer a lease that is written only if it lasts
 }
 
@@ -159,7 +160,10 @@ func (c *Client) request(ctx context.Context, k call) (*http.Request, error) {
 		req.Header.Set("Prefer", wire.PreferLeader)
 	}
 	if k.transient {
-		req.Header.Set("Prefer", wire.PreferTransient)
+		req.Header.Add("Prefer", wire.PreferTransient)
+	}
+	if k.movable {
+		req.Header.Add("Prefer", wire.PreferMovable)
 	}
 	req.Header.Set("User-Agent", c.cfg.UserAgent)
 	propagation.TraceContext{}.Inject(ctx, propagation.HeaderCarrier(req.Header))

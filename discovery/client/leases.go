@@ -107,6 +107,7 @@ func (c *Client) acquire(ctx context.Context, r lease.Request, piggyback *protoc
 		},
 		into:      &granted,
 		transient: r.Transient,
+		movable:   r.Movable,
 		wait:      max(wait, 0),
 		failFast:  true,
 	})
@@ -226,6 +227,7 @@ func read(w wire.Lease) (lease.Lease, error) {
 		Country:     w.Country,
 		Paced:       w.Paced,
 		Draining:    w.Draining,
+		Probing:     time.Duration(w.ProbingMillis) * time.Millisecond,
 		Fallback:    w.Fallback,
 		HasFallback: w.HasFallback,
 		Pacing: lease.Pacing{

@@ -35,3 +35,6 @@ const PreferLeader = "leader"
 // PreferTransient is the value of the header Prefer that asks to write a lease without a session only if it lasts. Servers up to 0.8.0
 // ignore it.
 const PreferTransient = "transient"
+
+// PreferMovable is the value of the header Prefer for lease.Request.Movable. Servers up to 0.8.0 ignore it.
+const PreferMovable = "movable"

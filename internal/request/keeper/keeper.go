@@ -87,6 +87,14 @@ func (l *Lease) IsDraining() bool {
 	return l.draining
 }
 
+// HasFailedProbe asks the store whether the proxy has failed its probe, or is late with it. It is called once Lease.Probing has passed.
+func (l *Lease) HasFailedProbe(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, l.Probing)
+	defer cancel()
+	renewed, err := l.keeper.Store.Renew(ctx, l.ID, 0)
+	return renewed.Draining || errors.Is(err, lease.ErrProxyGone)
+}
+
 // Release removes a user. After the last one it releases the lease, and no renewal is under way.
 func (l *Lease) Release() { l.ReleaseAs(Mark{}) }
 

@@ -24,6 +24,7 @@ type terms struct {
 
 	ttl        time.Duration
 	requestID  string // of the next lease, or ""
+	movable    bool   // the request can leave a proxy that fails its probe
 	probeFirst bool   // the first call of the store must not wait
 
 	part      string // of the target, as of the last turn
@@ -53,7 +54,7 @@ func (t *terms) leaseRequest(target string, stay time.Duration) lease.Request {
 	return lease.Request{
 		ID: t.requestID, Selector: t.request.Selector, Target: target, Session: t.request.Session, Client: t.request.Client,
 		TTL: t.ttl, Transient: t.source.cfg.Gateway, Count: 1, Spread: true, Stay: stay, Follows: t.excluded.follows,
-		Owner: t.request.Owner, Attempt: t.past.count(),
+		Owner: t.request.Owner, Attempt: t.past.count(), Movable: t.movable,
 	}
 }
 

@@ -29,7 +29,7 @@ const slowMemory = 15 * time.Minute
 // late counts the transfers of the request that are late already.
 func hedgeDelay(x *transfer, lateAfter time.Duration, late int) time.Duration {
 	switch a := x.attempt; {
-	case x.rules.Custom != nil, !mayOverlap(x.request), a.Follows && !a.Rotating:
+	case !mayHedge(x):
 		return 0
 	case !a.Rotating:
 		return lateAfter << late
@@ -37,6 +37,11 @@ func hedgeDelay(x *transfer, lateAfter time.Duration, late int) time.Duration {
 		return a.exitPatience
 	}
 	return grown(lateAfter, late)
+}
+
+// mayHedge reports whether a transfer may go on beside another attempt.
+func mayHedge(x *transfer) bool {
+	return x.rules.Custom == nil && mayOverlap(x.request) && (!x.attempt.Follows || x.attempt.Rotating)
 }
 
 // permitsFor returns what bounds the copies of a late request. Of two answers one is dropped, which loses a page if each GET advances a

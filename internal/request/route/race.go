@@ -41,7 +41,7 @@ func (r *race) start(x *transfer, body io.ReadCloser, lateAfter time.Duration) t
 	default:
 		x.gate.permits = permitsFor(x.request, x.attempt.Repeat)
 	}
-	x.send(body, patience > 0 || len(r.late) > 0 || mayCopy(x.sender.cfg, x.attempt, x.request))
+	x.send(body, patience > 0 || x.attempt.Lease.Probing > 0 || len(r.late) > 0 || mayCopy(x.sender.cfg, x.attempt, x.request))
 	return patience
 }
 

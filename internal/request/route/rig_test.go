@@ -36,6 +36,7 @@ type rig struct {
 type surroundings struct {
 	store   *recording.Store
 	network *mocknet.Network
+	probe   func(key string) // of a stale proxy
 	seen    recording.Events // the proxy of each request that has reached a site
 }
 
@@ -56,9 +57,10 @@ func eachKind(t *testing.T, test func(f *rig, fetch func(route.Request) string))
 
 func run(t *testing.T, gateway bool, test func(*rig), options ...func(*route.Config)) {
 	synctest.Test(t, func(t *testing.T) {
-		m, err := lease.NewMemory(lease.Config{})
+		f := &rig{T: t, surroundings: &surroundings{network: mocknet.InMemory(t)}}
+		m, err := lease.NewMemory(lease.Config{Confirm: func(key string) { f.probe(key) }})
 		testenv.Check(t, err)
-		f := &rig{T: t, surroundings: &surroundings{store: &recording.Store{Memory: m}, network: mocknet.InMemory(t)}}
+		f.store = &recording.Store{Memory: m}
 		c := route.Config{
 			Store: f.store, Gateway: gateway, Retries: 3, DialTimeout: 10 * time.Second, Timeout: 30 * time.Second,
 			Base: &http.Transport{DialContext: f.network.DialOwn}, Logger: slog.New(slog.DiscardHandler),

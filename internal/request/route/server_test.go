@@ -51,7 +51,11 @@ func (s *server) RoundTrip(r *http.Request) (*http.Response, error) {
 		body = bytes.Replace(body, []byte(`"history"`), []byte(`"unknown"`), 1)
 	}
 	w := httptest.NewRecorder()
-	s.handler.ServeHTTP(w, httptest.NewRequestWithContext(r.Context(), r.Method, to, bytes.NewReader(body)))
+	received := httptest.NewRequestWithContext(r.Context(), r.Method, to, bytes.NewReader(body))
+	if !s.released {
+		received.Header["Prefer"] = r.Header["Prefer"]
+	}
+	s.handler.ServeHTTP(w, received)
 	if err := r.Context().Err(); err != nil {
 		return nil, err
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/proxyfleet/fleet/internal/network/dial"
 	"github.com/proxyfleet/fleet/internal/network/forward"
+	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/internal/request/classify"
 	"github.com/proxyfleet/fleet/internal/request/history"
 	"github.com/proxyfleet/fleet/internal/request/leasing"
@@ -53,7 +54,7 @@ func (t *Tunnel) dial(ctx context.Context, a *attempt) (*attempt, classify.Resul
 	r, rt := t.route, t.route.router
 	began := time.Now()
 	a.flow.Usage = &t.usage
-	far, failure := rt.pool.Tunnel(ctx, rt.sender.via(&r.request, a), t.to, &t.usage)
+	far, failure := t.connect(ctx, a)
 	if failure == nil {
 		t.far = far
 		rt.exits.noteTunnel(a)
@@ -67,6 +68,27 @@ func (t *Tunnel) dial(ctx context.Context, a *attempt) (*attempt, classify.Resul
 	rt.sender.observer.observeFailure(a, t.failure, time.Since(began))
 	rt.meter.Close(&a.flow)
 	return a, rules.Failure(t.failure, false)
+}
+
+// connect opens the tunnel of an attempt. It gives up if the proxy fails a probe that has begun with the attempt.
+func (t *Tunnel) connect(ctx context.Context, a *attempt) (*upstream.Tunnel, *upstream.Failure) {
+	rt, dialing := t.route.router, ctx
+	if a.Lease.Probing > 0 {
+		var cancel context.CancelFunc
+		dialing, cancel = context.WithCancel(ctx)
+		defer cancel()
+		timer := time.AfterFunc(a.Lease.Probing, func() {
+			if a.Lease.HasFailedProbe(dialing) {
+				cancel()
+			}
+		})
+		defer timer.Stop()
+	}
+	far, failure := rt.pool.Tunnel(dialing, rt.sender.via(&t.route.request, a), t.to, &t.usage)
+	if failure != nil && failure.Cause == upstream.Canceled && !pause.Ended(ctx) {
+		failure.Cause = upstream.Dial // the client is still waiting
+	}
+	return far, failure
 }
 
 // Relay copies between the client and the destination until the tunnel or ctx ends.

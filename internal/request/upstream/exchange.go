@@ -46,14 +46,22 @@ type Exchange struct {
 	connected atomic.Int64 // the time from began to the last connection
 	stage     atomic.Int32
 	sent      atomic.Bool
-	reused    atomic.Bool // the last connection has served a request before
-	streamed  atomic.Bool // the headers are written, and not on a connection that is known to speak HTTP/1
+	writing   atomic.Int32 // undecided, begun or abandoned
+	reused    atomic.Bool  // the last connection has served a request before
+	streamed  atomic.Bool  // the headers are written, and not on a connection that is known to speak HTTP/1
 
 	done chan struct{} // closed when the fields below are set
 	resp *http.Response
 	err  error
 	took time.Duration
 }
+
+// The values of Exchange.writing.
+const (
+	undecided = iota
+	begun
+	abandoned
+)
 
 // silenceError is the cause of an exchange that has timed out without data.
 type silenceError struct{ time.Duration }
@@ -201,7 +209,8 @@ func (x *Exchange) beforeWrite() {
 	x.connected.Store(int64(time.Since(x.began)))
 	if !x.Sent() {
 		delay, wanted := x.via.Hooks.BeforeWrite(x.ctx)
-		if !wanted {
+		x.writing.CompareAndSwap(undecided, begun)
+		if !wanted || x.writing.Load() == abandoned {
 			x.conn.interrupt(x) // or net/http would write the request all the same
 			return
 		}
@@ -270,6 +279,15 @@ func (x *Exchange) peer() peer {
 		return peer{proxy: x.via.Proxy}
 	}
 	return peer{host: x.request.URL.Host}
+}
+
+// Abandon lets the exchange time out now, unless any of its request may have been written. It reports whether it did.
+func (x *Exchange) Abandon() bool {
+	unsent := x.writing.CompareAndSwap(undecided, abandoned)
+	if unsent {
+		x.cancel(silenceError{x.Age().Round(time.Millisecond)})
+	}
+	return unsent
 }
 
 // Done is closed when the header of the response has arrived, or sending has failed.
