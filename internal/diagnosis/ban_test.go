@@ -67,7 +67,7 @@ func TestALimitIsNoBan(t *testing.T) {
 		"blocks of a minute": {Limit: mocknet.Window, Counts: "address", Interval: 2 * time.Second, Burst: 10, Block: time.Minute},
 	} {
 		s.Refusal, s.Proxies, s.Latency = "429", 12, time.Second/2
-		if all := kinds(t, func() http.HandlerFunc { return newGate(s).ServeHTTP }); strings.Contains(all, "banned") || !strings.Contains(all, "limit") {
+		if all := kinds(t, func() http.HandlerFunc { return newGate(s).ServeHTTP }); strings.Contains(all, "banned") || !strings.Contains(all, "limit") && !strings.Contains(all, "slowdown") {
 			t.Errorf("%s:%s", name, all)
 		}
 	}

@@ -308,5 +308,5 @@ func (s Scope) isShared() bool {
 
 func (s Scope) isOwn() bool {
 	v := s.votes
-	return v[own] > several && v[own] >= 12*(v[shared]+v[doubtful])
+	return v[own] > several+1 && v[own] >= 12*(v[shared]+v[doubtful])
 }

@@ -93,7 +93,7 @@ func (s *site) isAmongLimited(r *refusal) bool {
 // isOverrun reports whether the site has long given an answer to more attempts than chance explains, and no pace was tried yet. The refusals of a
 // limit on concurrent requests are too even to form a cluster. TestSteadyRefusalsGetOneSlowdown fails without it.
 func (s *site) isOverrun(answer classify.Kind) bool {
-	return s.confirmed == 0 && s.forgotten > 0 && !s.standing.bans() && s.totals.share(answer) > overrunShare
+	return s.confirmed == 0 && s.forgotten > 0 && !s.standing.bans() && s.totals.share(answer, answer == classify.Limited && s.limitedURL != 0) > overrunShare
 }
 
 // hasDoubled reports whether the share of refusals at a pace is twice the lowest since the last confirmation. A pace that shortens may raise it

@@ -52,6 +52,15 @@ func (h *hold) isTested(now time.Time) bool {
 	return h != nil && !h.tested.IsZero() && !now.Before(h.tested)
 }
 
+// pauseLimited gives the URLs that got 429 a pause, and lets all others pass.
+func (h *hold) pauseLimited(now time.Time) Verdict {
+	h.narrow = true
+	h.paused = true
+	h.next = now.Add(minPause)
+	h.undecided = h.next
+	return Verdict{Held: true}
+}
+
 // covers reports whether a hold, which may be nil, keeps back the requests for a host.
 func (h *hold) covers(host digest) bool { return h != nil && (h.host == 0 || h.host == host) }
 

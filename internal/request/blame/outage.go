@@ -112,6 +112,8 @@ func (v *Visit) returnTurn(a Answer, now time.Time) {
 func (v *Visit) notePassed(h *subject, l level, a Answer, now time.Time) Verdict {
 	switch c := &v.site.canary; {
 	case now.Before(h.hold.undecided), v.needsOtherAddress(h.hold, a, now):
+	case h.hold.narrow && !h.hold.paused: // one URL and a canary request that is refused by chance must not pass for an outage
+		return v.blameURLs(h, check{}, a, now)
 	case h.hold.cause == causeUnknown && v.site.areMostlyCleared(h.suspected()): // a bucket may have a token for the canary request
 		series := h.suspected()
 		h.hold = nil
@@ -182,8 +184,15 @@ func (v *Visit) applyCause(h *subject, l level, a Answer, canary classify.Kind, 
 		c.Canary = a.Kind // as the canary request was, or would be
 	}
 	cause := c.cause()
-	if h.hold.narrow && canary != a.Kind { // nothing shows that other URLs are refused
+	if h.hold.paused {
+		s.limitedURL = v.url
+	}
+	switch {
+	case !h.hold.narrow:
+	case canary != a.Kind:
 		cause = causeURLs
+	case !s.isLong(series, ofSite): // a window may outlast the pause, but the canary request may also be refused by chance
+		return h.hold.pauseLimited(now)
 	}
 	switch cause {
 	case causeURLs:
@@ -223,11 +232,7 @@ func (v *Visit) blameURLs(h *subject, c check, a Answer, now time.Time) Verdict 
 	case h.hold.cause == causeSite: // the outage is over, and a new series needs a new check
 		h.served = h.attempts
 	case idle && v.believes(a) && !h.hold.paused:
-		h.hold.narrow = true
-		h.hold.paused = true
-		h.hold.next = now.Add(minPause)
-		h.hold.undecided = h.hold.next
-		return Verdict{Held: true}
+		return h.hold.pauseLimited(now)
 	case idle && pause > 0 && !h.hold.narrow:
 		s.canary.pauseEnd = now.Add(pause)
 		h.hold.next = s.canary.pauseEnd
@@ -235,9 +240,6 @@ func (v *Visit) blameURLs(h *subject, c check, a Answer, now time.Time) Verdict 
 		h.hold.undecided = s.canary.pauseEnd
 		return Verdict{Held: true}
 	default:
-		if h.hold.paused {
-			s.limitedURL = v.url
-		}
 		h.excused = now.Add(checkTime)
 		for _, r := range h.suspected() {
 			s.blameURL(r)
@@ -305,7 +307,7 @@ func (v *Visit) endHoldAfterPage(a Answer, cleared bool) []Refusal {
 		return nil
 	}
 	s, series, cause := v.site, h.suspected(), h.hold.cause
-	single := h.hold.narrow && len(countByURL(series)) == 1 // the comparisons can tell its refusals from chance
+	single := h.hold.narrow && (!h.hold.paused || len(countByURL(series)) == 1) // the comparisons can tell its refusals from chance
 	v.reopen(h, l)
 	if single || !cleared || cause != causeUnknown || len(series) == 0 || s.isOfPart(series) {
 		return nil

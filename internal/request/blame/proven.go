@@ -157,13 +157,13 @@ func (s *site) mayBeWave() bool {
 // the site has denied a canary request and had its pause. Trying others before the pause would cost addresses at a limit that bans.
 // TestInstantRefusalsOfAWaveLoseNoPage of internal/tests/yield fails without it.
 func (v *Visit) needsOtherAddress(h *hold, a Answer, now time.Time) bool {
-	s := v.site
+	s, at := v.site, v.address(a.Proxy, now)
 	switch {
-	case !a.Kind.Denies() || v.Session || h.cause != causeUnknown || !s.mayBeWave():
+	case !a.Kind.Denies() || v.Session || h.cause != causeUnknown || !s.mayBeWave() || at.lastPage > s.standing.wave:
 		return false
 	case len(s.proven()) > 0 && now.Sub(h.started) < checkTime:
 		return true
-	case h.searches == 0 || !s.canary.refused || len(v.address(a.Proxy, now).series(ofAddress)) > 1:
+	case h.searches == 0 || !s.canary.refused || len(at.series(ofAddress)) > 1:
 		return false
 	}
 	h.searches--

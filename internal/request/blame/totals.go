@@ -35,10 +35,14 @@ func (t *totals) addPage(cleared []*refusal) {
 }
 
 // share estimates how often the site gives an answer to good URLs. An overload loses most URLs before they are cleared, so the share of all such
-// refusals counts twice in a geometric mean. The crawl TestStalls/overrun-1x4 fails without it.
-func (t *totals) share(answer classify.Kind) float64 {
+// refusals counts twice in a geometric mean. The crawl TestStalls/overrun-1x4 fails without it. ofURLs reports whether the site is known to give
+// the answer to some URLs at any pace, so that only the cleared refusals count.
+func (t *totals) share(answer classify.Kind, ofURLs bool) float64 {
 	share := func(n int) float64 { return float64(n) / float64(max(n+t.pages, 1)) }
 	cleared := share(t.cleared[answer])
+	if ofURLs {
+		return cleared
+	}
 	all := max(cleared, share(t.refused[answer]))
 	return math.Cbrt(cleared * all * all)
 }

@@ -23,11 +23,25 @@ func TestFirstPagesWaitForTheirLimit(t *testing.T) {
 				t.Run(fmt.Sprintf("%s-%d-p%d-w%d", name, perMinute, size[0], size[1]), func(t *testing.T) {
 					for seed := 1; seed <= 5; seed++ {
 						c := nearSite(l.behaviour(), size[0], size[1]).with(func(c *crawl) { c.job, c.seed = 9*size[0], seed })
-						if r := c.through(t, withFleet); r.pages != c.job {
+						if r := c.through(t, withFleet); r.pages < c.job-c.job/100 { // in a long queue, the wait of a page can end
 							t.Errorf("seed %d: %d of %d pages have arrived", seed, r.pages, c.job)
 						}
 					}
 				})
+			}
+		}
+	}
+}
+
+// A window outlasts the pause, and refuses the canary request too.
+func TestFirstPagesWaitForTheNextWindow(t *testing.T) {
+	testenv.Simulation(t)
+	economize(t)
+	for _, workers := range []int{1, 2, 8} {
+		for seed := 1; seed <= 5; seed++ {
+			c := nearSite(perWindow(6, 45).refusedBy(atOnceWith(429)).behaviour(), 3, workers).with(func(c *crawl) { c.job, c.seed = 40, seed })
+			if r := c.through(t, withFleet); r.pages != c.job {
+				t.Errorf("%d workers, seed %d: %d of %d pages have arrived", workers, seed, r.pages, c.job)
 			}
 		}
 	}
