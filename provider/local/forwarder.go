@@ -99,10 +99,13 @@ func (f *forwarder) tunnel(w http.ResponseWriter, r *http.Request) {
 // refuse answers a request that could not be relayed.
 func refuse(w http.ResponseWriter, err error) {
 	status, text := http.StatusBadGateway, "the destination cannot be reached"
+	if failed, ok := errors.AsType[*net.OpError](err); ok && failed.Op == "dial" {
+		w.Header().Set("Proxy-Status", forward.Unreached)
+	}
 	var timeout net.Error
 	if refused, ok := errors.AsType[*refusal](err); ok {
 		status, text = http.StatusForbidden, refused.Error()
-		w.Header().Set("Proxy-Status", "proxyfleet; error=destination_ip_prohibited")
+		w.Header().Set("Proxy-Status", forward.Prohibited)
 	} else if unknown, ok := errors.AsType[*net.DNSError](err); ok { // its text names the resolver, which clients need not know
 		text = "the name of the destination could not be resolved"
 		if unknown.Timeout() {

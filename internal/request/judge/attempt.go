@@ -33,10 +33,11 @@ type Attempt struct {
 	// Suspected reports whether its page may be a block page.
 	Suspected bool
 
-	verdict Verdict
-	past    blame.Past
-	weighed classify.Kind // the last kind that the history has seen
-	ofSite  bool          // its body has broken off, as those of other proxies do
+	verdict    Verdict
+	past       blame.Past
+	weighed    classify.Kind // the last kind that the history has seen
+	unreported bool          // the store has not heard of its fault; see [Judge.Conclude]
+	ofSite     bool          // its body has broken off, as those of other proxies do
 }
 
 // kindOf returns the kind by which a result of the attempt is compared with others.

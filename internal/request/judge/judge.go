@@ -109,12 +109,6 @@ func (h *hearing) countsCut(a *Attempt) bool {
 	return h.Cuts.noteCut(h.Target, a.Proxy, again) || (again && a.Proxy == first.Proxy)
 }
 
-// refusesHost reports whether a result sends a target from the host's own address to the proxies. The local proxy answers 502 for a site that
-// hangs up.
-func refusesHost(r classify.Result) bool {
-	return r.IsRefusal() || r.Kind.Refuses() || r.Shed || r.ForProxy() == classify.Unanswered || (r.Retry && r.Kind == classify.SiteError)
-}
-
 // isMisrouted notes the answer to a signed link. It reports whether the answer is the denial of a link that may be bound to another address.
 func (h *hearing) isMisrouted(a *Attempt) (misrouted bool) {
 	if h.Signature == "" || a.Follows {
@@ -127,11 +121,8 @@ func (h *hearing) isMisrouted(a *Attempt) (misrouted bool) {
 // compare has the history weigh a result of an attempt, and sends the canary request that the history may ask for.
 func (h *hearing) compare(ctx context.Context, a *Attempt, result classify.Result) {
 	answer, v := h.answer(a, result), &a.verdict
-	if a.Proxy == lease.DirectKey && refusesHost(result) { // it needs no comparison, and says nothing about the proxies
-		if v.Fault == "" {
-			h.faults = append(h.faults, h.Report(a, lease.Banned))
-		}
-		v.Fault, v.Excused = lease.Banned, true
+	if refusesHost(result) && a.SuspectHost() { // it says nothing about the proxies
+		h.faults = append(h.faults, Fault{Lease: a.Lease})
 		return
 	}
 	weighed := h.Visit.Weigh(ctx, answer)

@@ -36,6 +36,7 @@ func (t *Tunnel) open(ctx context.Context) *Error {
 		HostWorks: time.Since(r.router.exits.reached.Get(t.to)) < time.Minute, // the last tunnel has then met only dead exits
 	})
 	err := r.run(ctx, t.dial)
+	r.verdicts.conclude(&r.attempts)
 	if r.attempts.count() > 0 {
 		r.end = t.close
 	}
@@ -147,6 +148,7 @@ func (t *Tunnel) isUnanswered(relay *forward.Tunnel, lasted time.Duration) bool 
 func (t *Tunnel) conclude(held *leasing.Tunnel, answered bool) {
 	r, a := t.route, t.route.attempts.last()
 	r.finish(context.Background(), a, classify.Tunnel(answered)) // the client has the tunnel, so nothing is retried
+	r.verdicts.conclude(&r.attempts)
 	r.visit.End(history.End{Attempts: r.attempts.forBlame()})
 	if dead := r.affinity.afterTunnel(); dead {
 		held.Unanswered()

@@ -32,6 +32,13 @@ func (v *verdicts) compareSilence(ctx context.Context, past *attempts) {
 	v.apply(v.judge.CompareSilence(ctx, past.forJudge(), v.canaryFor(past))...)
 }
 
+// conclude is called when no further attempt follows.
+func (v *verdicts) conclude(past *attempts) {
+	if past.count() > 0 && past.all[0].Lease.HasFallback { // as with the host's own address
+		v.apply(v.judge.Conclude(past.forJudge())...)
+	}
+}
+
 func (v *verdicts) canaryFor(past *attempts) judge.Canary {
 	return func(ctx context.Context, refused *judge.Attempt, kind blame.Canary) classify.Kind {
 		i := slices.IndexFunc(past.all, func(a *attempt) bool { return &a.Attempt == refused })
@@ -52,6 +59,7 @@ func (v *verdicts) revise(ctx context.Context, a *judge.Attempt, isOpen bool) {
 		}
 		return canary.send(ctx, refused.Grant, kind)
 	})...)
+	v.apply(v.judge.Conclude(alone)...)
 	v.judge.Visit.End(history.End{Attempts: judge.ForBlame(alone)})
 	v.judge.Visit.Close()
 }
