@@ -142,13 +142,17 @@ func (r *relays) explain(targets []traffic.Row, diagnoses []traffic.Diagnosis) (
 	return append(all, own)
 }
 
-// needsNoAdvice reports whether a site's results are reported, or whether it only serves a browser the parts of another site's pages.
+// needsNoAdvice reports whether a site's results are reported, or whether it only serves a browser: its updates, or the parts of another
+// site's pages.
 func (r *relays) needsNoAdvice(t traffic.Row, all []traffic.Row) bool {
 	loadsPages := slices.ContainsFunc(all, func(other traffic.Row) bool { return other.Total.Reported+other.Total.Assets > 0 })
-	switch r.obstacles[t.Name].Kind {
-	case gateway.ObstacleBrowser:
+	besideCrawl := slices.ContainsFunc(all, func(other traffic.Row) bool { return !destination.IsBrowserService(other.Name) })
+	switch kind := r.obstacles[t.Name].Kind; {
+	case besideCrawl && destination.IsBrowserService(t.Name):
+		return true
+	case kind == gateway.ObstacleBrowser:
 		return loadsPages || t.Name != cmp.Or(r.crawled, t.Name)
-	case "": // the flags leave it out
+	case kind == "": // the flags leave it out
 		return loadsPages
 	default:
 		return t.Total.Reported > 0

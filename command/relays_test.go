@@ -38,6 +38,22 @@ func TestEachCauseOfRelayingIsNamedOnce(t *testing.T) {
 	}
 }
 
+func TestBrowsersOwnCallsGetNoAdvice(t *testing.T) {
+	updates := traffic.Row{Name: "update.googleapis.com", Total: traffic.Counts{Tunneled: 3}}
+	for _, inspect := range []string{"*", "shop.test"} {
+		r := newRelays(&gateway.Config{Inspect: []string{inspect}}, func(string, ...any) {})
+		if inspect == "*" {
+			r.note(gateway.Obstacle{Kind: gateway.ObstacleBrowser, Host: updates.Name + ":443", Target: updates.Name})
+		}
+		if got := r.explain([]traffic.Row{updates, {Name: "shop.test"}}, nil)[0].Findings; len(got) > 0 {
+			t.Errorf("inspecting %s, beside a crawl: %+v", inspect, got)
+		}
+		if got := r.explain([]traffic.Row{updates}, nil)[0].Findings; len(got) != 1 {
+			t.Errorf("inspecting %s, as the only target: %+v", inspect, got)
+		}
+	}
+}
+
 func TestHangUpMattersOnlyWithoutRequests(t *testing.T) {
 	for _, targets := range [][]traffic.Row{nil, {{Name: "b.test"}}, {{Name: "a.test"}}} {
 		warned := false

@@ -18,7 +18,7 @@ const (
 	lossShare = 10
 )
 
-const kindClientRefused, kindAllRefused = "client_refused", "all_refused"
+const kindClientRefused, kindAllRefused, kindBoundLogin = "client_refused", "all_refused", "login_bound_to_address"
 
 // blockPage finds answers that the crawler takes for pages, and the request path suspects.
 func (f *Facts) blockPage() finding {
@@ -64,7 +64,8 @@ func (f *Facts) movesAreDenied() bool {
 	frequent := !m.Past && (m.Denied >= several || f.Series.Refusals >= several)
 	// A 403 counts as a ban, so the moves end once only the address of the login is left.
 	cornered := m.Accepted == 0 && !m.Session && len(f.Banned) > 1 && f.usable() == 1
-	return m.Denied > m.Accepted && (frequent || cornered)
+	refusesAll := !f.Series.Served && f.Series.Refusals > m.Denied
+	return m.Denied > m.Accepted && (frequent || cornered) && !refusesAll
 }
 
 // movesAreRedirected reports whether a redirect to a login nearly always follows a change of address. A site that revokes the login
@@ -95,10 +96,15 @@ func (f *Facts) boundLogin() finding {
 	if m.Session {
 		remedy = "Give each login its own sticky session, and log in again when the session moves to another proxy."
 	}
+	if f.Series.Refusals > 0 && !f.Series.Served {
+		return found(traffic.Failing, kindBoundLogin, f.site()+" may tie its signed links to the address that has got them",
+			"It has had only requests with a token or signature, and has refused "+f.seriesEvidence()+".",
+			remedy+" If that does not help, check whether the token has expired.")
+	}
 	if len(f.Banned) > 0 {
 		remedy += hintClear
 	}
-	return found(traffic.Failing, "login_bound_to_address", f.site()+" seems to tie a login or a signed link to one address",
+	return found(traffic.Failing, kindBoundLogin, f.site()+" seems to tie a login or a signed link to one address",
 		fmt.Sprintf("The site returned %s of %s that reused a cookie, token or signed link from a different address.",
 			reaction, count(m.Denied+m.Redirected+m.Accepted, "request", "requests")), remedy)
 }

@@ -34,9 +34,10 @@ type diagnosed struct {
 	rules            []lease.Rule
 	sessions, logins bool // each worker has a session; it keeps its cookie, and logs in again after a 401
 	workers, proxies int
-	follows          bool // workers follow redirects
-	constant         bool // the proxies are known to have one exit each
-	separate         bool // each worker has a transport of its own, as in a process of its own
+	signed           func(page int) bool // the URLs that have a signature
+	follows          bool                // workers follow redirects
+	constant         bool                // the proxies are known to have one exit each
+	separate         bool                // each worker has a transport of its own, as in a process of its own
 }
 
 type countingStore struct {
@@ -94,11 +95,15 @@ func (c diagnosed) run(t *testing.T, length time.Duration) (all []traffic.Diagno
 			time.Sleep(skew)
 			ctx := pause.WithSkew(ctx, skew)
 			for cookie := ""; ctx.Err() == nil; time.Sleep(time.Duration(i+1)*time.Millisecond + skew) {
-				path := fmt.Sprint("/", paths.Add(1))
+				page := int(paths.Add(1))
+				path := fmt.Sprint("/", page)
 				if c.logins && cookie == "" {
 					path = "/login"
 				}
 				r, _ := http.NewRequestWithContext(ctx, http.MethodGet, "http://www.shop.test"+path, nil)
+				if c.signed != nil && c.signed(page) {
+					r.URL.RawQuery = fmt.Sprint("sig=", page)
+				}
 				if r.Header.Set("Worker", fmt.Sprint(i)); cookie != "" {
 					r.Header.Set("Cookie", cookie)
 				}
@@ -252,6 +257,21 @@ func TestSessionsHelpWhereTheFindingAsksForThem(t *testing.T) {
 	d, after := last(t, time.Minute, func() diagnosed { return diagnosed{site: binding(), logins: true, sessions: true} })
 	if d.State != traffic.Working || after < 3*before {
 		t.Errorf("with sessions: %d pages after %d, and %+v", after, before, d)
+	}
+}
+
+// Another target has issued the links, so that this one has served none.
+func TestSessionIsAdvisedIfOnlySignedLinksAreRefused(t *testing.T) {
+	for want, signed := range map[string]func(int) bool{
+		"login_bound_to_address": func(int) bool { return true },
+		"client_refused":         func(page int) bool { return page%2 == 0 },
+	} {
+		d, _ := last(t, 20*time.Second, func() diagnosed {
+			return diagnosed{signed: signed, site: siteOf(func(w http.ResponseWriter, _ *http.Request, _, _ int) { w.WriteHeader(http.StatusForbidden) })}
+		})
+		if f := firstFinding(d); f.Kind != want {
+			t.Errorf("want %s: %+v", want, d)
+		}
 	}
 }
 

@@ -55,6 +55,10 @@ func (f *Facts) withInspection(all []finding) []finding {
 	if !f.suspectsInspection() {
 		return all
 	}
+	if len(all) > 0 && all[0].Kind == kindBoundLogin { // that is the likelier cause
+		all[0].Remedy += " " + adviseNoInspection("")
+		return all
+	}
 	if len(all) == 0 || (all[0].Kind != kindClientRefused && all[0].Kind != kindAllRefused) {
 		all = slices.Insert(all, 0, found(traffic.Failing, "inspection_refused", f.site()+" refuses all pages, possibly because of TLS inspection",
 			fmt.Sprintf("It refused %s through %s, most recently with status %d, and has served no page under inspection.",

@@ -33,7 +33,7 @@ type linkUse struct {
 }
 
 // note takes the result of an attempt for a signed link. misrouted reports whether it is a denial that the address may not have
-// earned. moved reports whether the site has last seen the link at another address.
+// earned. moved reports whether the link may have been issued to another address.
 func (s *Links) note(target, signature, proxy string, kind classify.Kind) (misrouted, moved bool) {
 	s.byTarget.Update(target, linkMemory, func(u linkUse) linkUse {
 		switch kind {
@@ -41,7 +41,7 @@ func (s *Links) note(target, signature, proxy string, kind classify.Kind) (misro
 			u.pages = 0
 			u.unbound = u.proven || (u.unbound && (u.signature != signature || u.proxy == proxy))
 			misrouted = !u.unbound
-			moved = misrouted && u.proxy != ""
+			moved = misrouted // another target may have issued the link
 		case classify.Served:
 			u.pages++
 			u.proven = u.proven || (u.signature == signature && u.proxy != proxy)
