@@ -14,20 +14,24 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/proxyfleet/fleet/internal/pause"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 )
 
 // limitedShop adds proxies to a site that allows each three pages, and then one in an interval.
-func (f *fixture) limitedShop(proxies int, interval time.Duration) {
+func (f *fixture) limitedShop(proxies int, interval time.Duration) (refusals *atomic.Int64) {
+	refusals = new(atomic.Int64)
 	for i := range proxies {
 		limiter := rate.NewLimiter(rate.Every(interval), 3)
 		f.proxy(fmt.Sprint("p", i), f.relayTo(func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Type", "text/html")
 			if strings.HasPrefix(r.URL.Path, "/p/") && !limiter.Allow() {
+				refusals.Add(1)
 				w.WriteHeader(http.StatusTooManyRequests)
 			}
 		}), func(c *lease.Candidate) { c.MaxLeases = 5 })
 	}
+	return refusals
 }
 
 // call posts to the gateway's own host, and returns its answer.
@@ -38,9 +42,15 @@ func (f *fixture) call(user, path string) (ok, paced bool) {
 	return json.Unmarshal([]byte(c.body), &state) == nil, state.Paced
 }
 
-// load gets a page as a browser does, in a tunnel or not, and returns its status.
-func (f *fixture) load(user, path string, tunnel bool) int {
+// load gets a page as a browser does, and returns its status. The mode is plain, passthrough or inspected.
+func (f *fixture) load(user, path, mode string) int {
 	defer pause.For(f.Context(), 300*time.Millisecond)
+	if mode == "inspected" {
+		c := f.secured(user, tls.VersionTLS13, "http/1.1")
+		defer c.Close()
+		return c.send("GET " + path + " HTTP/1.1\r\nHost: shop.test\r\n\r\n").resp.StatusCode
+	}
+	tunnel := mode == "passthrough"
 	request := "GET http://shop.test" + path
 	if tunnel {
 		request = connect
@@ -54,7 +64,7 @@ func (f *fixture) load(user, path string, tunnel bool) int {
 }
 
 // crawlAsExample does for five minutes what examples/playwright does.
-func (f *fixture) crawlAsExample(tunnel bool) (pages, lost int64) {
+func (f *fixture) crawlAsExample(mode string) (pages, lost int64) {
 	var urls, sessions, got, given atomic.Int64
 	var workers sync.WaitGroup
 	end := time.Now().Add(5 * time.Minute)
@@ -70,7 +80,7 @@ func (f *fixture) crawlAsExample(tunnel bool) (pages, lost int64) {
 				}
 				outcome := "failed"
 				if ok, _ := f.call(user, "turn?host=shop.test"); ok {
-					outcome = map[int]string{200: "ok", 429: "rate_limited", 503: "failed"}[f.load(user, path, tunnel)]
+					outcome = map[int]string{200: "ok", 429: "rate_limited", 503: "failed"}[f.load(user, path, mode)]
 				}
 				ok, paced := f.call(user, outcome+"?host=shop.test")
 				renew = !ok || paced || outcome != "ok"
@@ -90,23 +100,27 @@ func (f *fixture) crawlAsExample(tunnel bool) (pages, lost int64) {
 	return got.Load(), given.Load()
 }
 
+// These are the bounds for the real browser in package traffic, whose own results depend on the machine.
 func TestCrawlWithTurnsGetsWhatTheSiteAllows(t *testing.T) {
+	testenv.Simulation(t)
 	for _, site := range []struct {
 		proxies  int
 		interval time.Duration
-	}{{2, 10 * time.Second}, {3, 10 * time.Second}, {12, 5 * time.Second}} {
-		for _, mode := range []string{"passthrough", "plain"} {
-			virtual(t, func(f *fixture) {
-				f.limitedShop(site.proxies, site.interval)
-				began := time.Now()
-				pages, lost := f.crawlAsExample(mode == "passthrough")
-				share := float64(pages) / (float64(site.proxies) * (3 + float64(time.Since(began))/float64(site.interval)))
-				t.Logf("%+v, %s: %.2f", site, mode, share)
-				if share < 0.8 || lost > 0 {
-					t.Errorf("%+v, %s: got %.2f of what the site allows, and lost %d pages", site, mode, share, lost)
-				}
-			})
+	}{{2, 10 * time.Second}, {3, 10 * time.Second}, {4, 10 * time.Second}, {12, 5 * time.Second}} {
+		check := func(f *fixture, mode string) {
+			refusals := f.limitedShop(site.proxies, site.interval)
+			began := time.Now()
+			pages, lost := f.crawlAsExample(mode)
+			share := float64(pages) / (float64(site.proxies) * (3 + float64(time.Since(began))/float64(site.interval)))
+			report := f.Logf
+			if share < 0.8 || lost > 0 || refusals.Load() > 2*pages {
+				report = f.Errorf
+			}
+			report("%+v, %s: %d pages are %.2f of what the site allows; %d refusals, %d lost", site, mode, pages, share, refusals.Load(), lost)
 		}
+		virtual(t, func(f *fixture) { check(f, "plain") })
+		virtual(t, func(f *fixture) { check(f, "passthrough") })
+		inspectVirtually(t, func(f *inspecting) { check(f.fixture, "inspected") })
 	}
 }
 

@@ -35,6 +35,7 @@ func (l browserLimit) allows(d time.Duration) float64 {
 }
 
 // The Playwright example loses no page and no image at a limit, and the summary counts what nginx has logged.
+// TestCrawlWithTurnsGetsWhatTheSiteAllows of package gateway bounds its share of the limit and its refusals, in virtual time.
 // It is not parallel, because two browsers leave the clients of other tests too little CPU.
 func TestBrowserAtALimit(t *testing.T) {
 	for name, c := range startBrowsers(t, browserLimit{addresses: 3, perMinute: 6}, 30*time.Second) {
@@ -119,9 +120,6 @@ func (c browserCrawl) check(t testing.TB) time.Duration {
 	const aborted = 2
 	if counts["200 a"] < (c.pages-aborted)*assetsPerPage {
 		t.Error("the crawl has lost images")
-	}
-	if counts["429 p"] > 2*c.pages { // learning the pace costs up to six for each address
-		t.Error("the site has refused too many documents")
 	}
 	failed := strconv.Itoa(strings.Count(said, "net::ERR_NETWORK_CHANGED"))
 	if c.inspected { // a 429 that reaches the browser counts
