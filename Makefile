@@ -18,7 +18,7 @@ REFERENCE = $(GOBUILD) -buildvcs=false -ldflags '-s -w' -o bin/_reference/ ./cmd
 # The checks leave out debug information, which takes an eighth of the time to compile.
 QUICK = -gcflags=all=-dwarf=false
 GIVEN_GOFLAGS := $(shell go env GOFLAGS)
-test test-race test-newest-go test-backends: export GOFLAGS = $(GIVEN_GOFLAGS) $(QUICK)
+test test-core test-simulations test-real test-race test-newest-go test-backends: export GOFLAGS = $(GIVEN_GOFLAGS) $(QUICK)
 # The others compile as GOBUILD does, so that the dependencies are compiled once for them and for the programs that tests build.
 # "go tool" would ignore these flags, and compile the standard library again.
 compile lint compat bin/programs/nfpm bin/programs/go-licenses: export CGO_ENABLED = 0
@@ -28,7 +28,7 @@ compile lint compat bin/programs/nfpm bin/programs/go-licenses: export GOFLAGS =
 
 .PHONY: help
 help: ## List the targets.
-	@sed -nE 's/^([a-z-]+):.*## (.*)/\1\t\2/p' $(MAKEFILE_LIST) | expand -t 16
+	@sed -nE 's/^([a-z-]+):.*## (.*)/\1\t\2/p' $(MAKEFILE_LIST) | expand -t 18
 
 .PHONY: build
 build: ## Build bin/proxyfleet.
@@ -109,8 +109,20 @@ test-newest-go: ## Run the quick tests with the newest release of Go, which is d
 test: ## Run the short tests of the packages that need no backend, and one real crawl.
 	@JOBS=$(JOBS) hack/test.sh $@ $(TESTFLAGS)
 
+.PHONY: test-core
+test-core: ## Run the short tests of the concurrent core with the race detector.
+	@JOBS=$(JOBS) hack/test.sh $@ $(TESTFLAGS)
+
+.PHONY: test-simulations
+test-simulations: ## Run the shorter simulations and the fault matrix.
+	@JOBS=$(JOBS) hack/test.sh $@ $(TESTFLAGS)
+
+.PHONY: test-real
+test-real: ## Run the controller on an API server, the data of all releases, kills, and crawls with Python.
+	@JOBS=$(JOBS) hack/test.sh $@ $(TESTFLAGS)
+
 .PHONY: test-race
-test-race: ## Run all tests of those packages with the race detector, and their simulations.
+test-race: ## Run all tests of the packages that need no backend with the race detector, and their simulations.
 	@JOBS=$(JOBS) hack/test.sh $@ $(TESTFLAGS)
 
 .PHONY: test-backends

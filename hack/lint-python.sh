@@ -1,5 +1,5 @@
 #!/bin/bash
-# lint-python.sh: checks Python files with ruff, and those that are not tests with mypy too.
+# lint-python.sh: checks Python files with ruff, and those that are not tests with mypy too. With --version it only installs the two.
 set -euo pipefail
 cd "$(dirname "$(readlink -f "$0")")/.."
 
@@ -21,8 +21,13 @@ tool() {
 	"$name" "${@:2}"
 }
 
-ruff=ruff=0.16.9
+ruff=ruff=0.16.9 mypy=mypy=1.20.0
+if [[ ${1-} == --version ]]; then
+	tool $ruff --version
+	tool $mypy --version
+	exit
+fi
 tool $ruff check --no-cache --line-length 150 --select E,F,W,I,B,UP $(files)
 tool $ruff format --no-cache --line-length 150 --diff $(files)
 typed=$(files ':!*/testdata/*')
-[[ -z $typed ]] || tool mypy=1.20.0 --strict --cache-dir /dev/null $typed
+[[ -z $typed ]] || tool $mypy --strict --cache-dir /dev/null $typed

@@ -1,11 +1,14 @@
 #!/bin/bash
-# test.sh test|test-race|test-backends [FLAG…]: runs one of three parts of the tests with some flags of go test, and prints its slowest packages
-# and its skipped tests.
+# test.sh TARGET [FLAG…]: runs the tests of a target of make with some flags of go test, and prints its slowest packages and its skipped tests.
 # The variable JOBS is about the number of packages that it tests at once. It also runs with the bash 3.2 and the BSD tools of macOS.
 #
 # "test" runs the short tests of the packages without a backend, and one real crawl. "test-race" runs all tests of those packages, and
 # "test-backends" those of the others, which it lists. Simulations are divided by their marks: "test-race" runs the tests that call
 # testenv.Simulation, and "test-backends" those that call testenv.LongSimulation.
+#
+# "test-core", "test-simulations" and "test-real" are the selection from these that ".ci/run" has time for.
+#
+# Simulations never run beside tests that wait in real time, which they would starve.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -31,6 +34,9 @@ sequential=(
 	./internal/text/causes ./internal/text/label ./internal/text/message ./internal/text/safejson
 )
 
+# These share the most memory between goroutines. The longest come first.
+core=(./gateway/... ./lease/leasehttp ./internal/request/... ./command ./lease ./health ./service/... ./reconcile ./internal/scheduler)
+
 # This one crawls with the real program.
 crawl=./examples/crawler
 
@@ -42,20 +48,12 @@ except() { grep -vxF "$(go list "$@")"; }
 
 part=${1-} jobs=${JOBS:-4}
 case $part in
-test) packages=$(go list "${longest[@]}" ./... | except "${outside[@]}" "${backends[@]}" "$crawl") ;;
-test-race) packages=$(go list "${longest[@]}" ./... | except "${outside[@]}" "${backends[@]}" "${sequential[@]}") ;;
-test-backends)
-	packages=$(go list "${backends[@]}")
-	# Libvirt puts all emulated guests into one control group, which may weigh no more than one of the tests' many threads. A boot would
-	# then take a quarter of an hour.
-	renice 15 $$ >/dev/null || true # it fails where the priority is lower already
-	;;
+test | test-core | test-simulations | test-real | test-race | test-backends) shift ;;
 *)
-	echo "usage: $0 test|test-race|test-backends [FLAG…]" >&2
+	echo "usage: $0 test|test-core|test-simulations|test-real|test-race|test-backends [FLAG…]" >&2
 	exit 2
 	;;
 esac
-shift
 flags=(-vet=off -timeout 40m "$@") # make lint runs vet, which would analyse every dependency again here
 
 output=quiet
@@ -112,44 +110,52 @@ slowest() {
 		/^(ok  |FAIL)\t/ && $3 ~ /^[0-9.]+s$/ { printf "%8.1fs  %s (%s)\n", $3, $2, note }' "$results".* | sort -rn | sed -n 1,10p
 }
 
+# beside COMMAND… runs a command in the background, and await waits for all of those.
+background=
+beside() {
+	{
+		"$@"
+		exit $status
+	} &
+	background+=" $!"
+}
+
+await() {
+	local pid
+	for pid in $background; do wait "$pid" || status=1; done
+	background=
+}
+
+# shortSimulations runs the simulations of test-race.
+shortSimulations() {
+	simulate Simulation
+	plain "small tables" -tags smalltables -run '^Test(Eviction)$' ./internal/tests/yield
+}
+
+# real ARGUMENT… runs tests with real programs, one package at a time. Unlike plain, it leaves the programs their usual GOGC.
+real() { jobs=1 CGO_ENABLED=0 run "real programs" -trimpath "$@"; }
+
 # withoutDetector runs the part of test-backends that needs no race detector. It takes half of the jobs, because its tests run several processes.
 withoutDetector() {
 	local jobs=$(((jobs + 1) / 2))
 	CGO_ENABLED=0 run "from outside" -trimpath "${outside[@]}"
-	simulate LongSimulation
-	WALK=300 plain "more histories" -run 'Innocent|Swept|OverRestarts' ./internal/tests/walk
 	cd tools/api # a module of its own
 	plain "no race detector" ./...
 	cd ../..
 	cd tools/openapi # a module of its own
 	CGO_ENABLED=0 GOFLAGS="$(go env GOFLAGS) -trimpath" run "no race detector" ./...
-	return $status
 }
 
 # brokenProxies runs tests that mostly wait for timeouts, so it takes none of the jobs.
 brokenProxies() {
 	cd internal/tests/toxiproxy # a module of its own
 	plain "broken proxies" ./...
-	return $status
 }
 
-build
-if [[ $part == test-backends ]]; then
-	brokenProxies &
-	waiting=$!
-	withoutDetector &
-	beside=$!
-	if ((jobs > 1)); then jobs=$((jobs - 1)); else wait $beside || status=1; fi
-fi
-if [[ $part == test ]]; then
-	plain "short tests" -short $packages
-	plain "a real crawl" "$crawl"
-elif [[ $part == test-race ]]; then
-	run "race detector" -race $packages
-	simulate Simulation
-	plain "small tables" -tags smalltables -run '^TestEviction$' ./internal/tests/yield
-	plain "no race detector" "${sequential[@]}"
-else
+# withDetector runs the rest of the real-time tests of test-backends.
+withDetector() {
+	local jobs=$((jobs > 1 ? jobs - 1 : 1)) packages
+	packages=$(go list "${backends[@]}")
 	run "race detector" -race $packages
 	cd examples/colly # a module of its own
 	run "race detector" -race ./...
@@ -159,9 +165,51 @@ else
 	cd ../..
 	cd examples/postgres # a module of its own
 	plain "no race detector" ./...
-	wait $beside || status=1
-	wait $waiting || status=1
-fi
+	cd ../..
+}
+
+build
+case $part in
+test)
+	packages=$(go list "${longest[@]}" ./... | except "${outside[@]}" "${backends[@]}" "$crawl")
+	plain "short tests" -short $packages
+	plain "a real crawl" "$crawl"
+	;;
+test-core)
+	run "race detector" -race -short "${core[@]}"
+	;;
+test-simulations)
+	beside plain "fault matrix" ./internal/tests/faults
+	shortSimulations
+	await
+	;;
+test-real)
+	plain "short tests" -short ./provider/{gcp,ec2,proxmox,internal/libvirt} ./hack/testreport
+	beside real ./controller
+	real ./internal/tests/released ./store/bolt ./lease/boltlog
+	real -run '^Test(ReleasedData|DataOf.*Release|RandomKills|KilledWhileItLeases|KilledFleetGoesOn)$' ./cmd/proxyfleet
+	real -run '^Test(Defaults|Crawl)$' ./internal/tests/traffic ./examples/scrapy
+	await
+	;;
+test-race)
+	packages=$(go list "${longest[@]}" ./... | except "${outside[@]}" "${backends[@]}" "${sequential[@]}")
+	run "race detector" -race $packages
+	shortSimulations
+	plain "no race detector" "${sequential[@]}"
+	;;
+test-backends)
+	# Libvirt puts all emulated guests into one control group, which may weigh no more than one of the tests' many threads. A boot would
+	# then take a quarter of an hour.
+	renice 15 $$ >/dev/null || true # it fails where the priority is lower already
+	beside brokenProxies
+	beside withoutDetector
+	if ((jobs == 1)); then await; fi
+	withDetector
+	await
+	simulate LongSimulation
+	WALK=300 plain "more histories" -run 'Innocent|Swept|OverRestarts' ./internal/tests/walk
+	;;
+esac
 slowest
 cat "$work"/events.* | "$work/testreport" summary
 exit $status

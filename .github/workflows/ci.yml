@@ -6,6 +6,7 @@ on:
   pull_request:
   schedule:
     - cron: "17 4 * * 1" # vulnerabilities are published without a commit
+  workflow_dispatch:
 
 permissions:
   contents: read
@@ -16,13 +17,8 @@ concurrency:
 
 jobs:
   check:
-    name: ${{ matrix.targets }}
-    strategy:
-      fail-fast: false
-      matrix:
-        targets: [lint compat, test, test-race, test-newest-go, test-backends]
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: 120
     container:
       # The tests install Debian packages, and make namespaces and containers as root. Overlay mounts need a volume below them.
       image: golang:1.26-bookworm
@@ -37,7 +33,10 @@ jobs:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
       - run: git config --system --add safe.directory "$GITHUB_WORKSPACE"
-      - run: .ci/run ${{ matrix.targets }}
+      - run: .ci/run
+        if: github.event_name == 'push' || github.event_name == 'pull_request'
+      - run: .ci/run full
+        if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
 
   platforms:
     name: ${{ matrix.os }}

@@ -7,8 +7,8 @@ import (
 )
 
 // Simulation marks a test that computes much and judges results, not the sharing of memory. It skips the test under the race
-// detector, which makes it ten times slower, and under -short. "make test-race" runs it without the detector. Concurrent code needs other
-// tests beside its simulations.
+// detector, which makes it ten times slower, and under -short. "make test-simulations" and "make test-race" run it without the detector.
+// Concurrent code needs other tests beside its simulations.
 //
 // The test function must call it itself, because hack/test.sh finds the names of these tests in the source.
 func Simulation(t testing.TB) {

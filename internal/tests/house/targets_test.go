@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -30,6 +31,24 @@ func TestSimulationsAreSelectedByName(t *testing.T) {
 		for _, mark := range []string{"Simulation", "LongSimulation"} {
 			if selected[selection{mark, fn.Name.Name}] && selected[selection{mark, "./" + folder.path}] && simulationMark(fn) != mark {
 				t.Errorf("%s: rename %s, which is also the name of a test that calls testenv.%s", s.at(fn), fn.Name.Name, mark)
+			}
+		}
+	}
+}
+
+// go test passes if a name matches nothing, so a renamed test would leave .ci/run in silence.
+func TestScriptNamesTests(t *testing.T) {
+	s := loadSource(t)
+	script, err := os.ReadFile(root + "/hack/test.sh")
+	testenv.Check(t, err)
+	for _, run := range regexp.MustCompile(`-run '\^Test\((.*)\)\$' (.*)`).FindAllStringSubmatch(string(script), -1) {
+		for name := range strings.SplitSeq(run[1], "|") {
+			pattern, found := regexp.MustCompile("^Test"+name+"$"), false
+			for folder, fn := range s.functions() {
+				found = found || pattern.MatchString(fn.Name.Name) && slices.Contains(strings.Fields(run[2]), "./"+folder.path)
+			}
+			if !found {
+				t.Errorf("hack/test.sh: there is no Test%s in %s", name, run[2])
 			}
 		}
 	}

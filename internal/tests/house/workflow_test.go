@@ -25,13 +25,6 @@ func TestWorkflow(t *testing.T) {
 	}
 }
 
-func TestWorkflowRunsWhatMustPass(t *testing.T) {
-	jobs := find(t, ".github/workflows/ci.yml", `targets: \[(.*)\]`)
-	if want := find(t, ".ci/run", `targets=\$\{\*:-(.*)\}`); strings.ReplaceAll(jobs, ",", "") != want {
-		t.Errorf("the jobs of the workflow run %q, and .ci/run runs %q", jobs, want)
-	}
-}
-
 // find returns what the first group of a pattern matches in a file of the module.
 func find(t *testing.T, path, pattern string) string {
 	t.Helper()

@@ -7,7 +7,7 @@
 //	go test -v ./internal/tests/yield -run Fair -sites 200 -first 1000       # the same sites, by the time for one list of pages
 //	make compare-release                                                      # fails on a crawl that is worse than with the last release
 //
-// "make test-race" runs TestSample, and "make test-backends" the others.
+// "make test-simulations" runs TestSample and the crawls of realsites_test.go, and "make test-backends" the long ones.
 //
 // A seed repeats its run, except at about one drawn site in 300. A named crawl is judged by the median of five seeds, and one that
 // allows no ban must have none in any. A line with SHORT misses its goal. gaps_test.go lists the crawls that are known to, with the
