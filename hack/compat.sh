@@ -3,6 +3,7 @@
 #
 # For each release in RELEASING.md it compares the exported API, and fails on each incompatible change that hack/compat.txt does not list. It then
 # checks the types of the examples and tests of the release with the library of today. The history of the repository must hold the releases.
+# With --download it only fetches the modules that they require.
 set -euo pipefail
 cd "$(dirname "$(readlink -f "$0")")/.."
 module=github.com/proxyfleet/fleet
@@ -62,7 +63,6 @@ overlay() {
 
 releases=$(sed -nE 's/^\| ([0-9.]+) \| `([0-9a-f]+)` \|$/\1:\2/p' RELEASING.md)
 [[ $releases ]] || fail "RELEASING.md has no table of versions and commits."
-go build -C tools/api -o "$work/api"
 versions=()
 for release in $releases; do
 	version=${release%:*} commit=${release#*:}
@@ -71,6 +71,11 @@ for release in $releases; do
 	git archive --prefix "$version/" "$commit" | tar -x -C "$work"
 	versions+=("$version")
 done
+if [[ ${1-} == --download ]]; then
+	for version in "${versions[@]}"; do go mod download -C "$work/$version"; done
+	exit
+fi
+go build -C tools/api -o "$work/api"
 compare "${versions[@]}"
 
 echo "Checking the programs of each release: its examples, and the tests that use the exported API alone."
