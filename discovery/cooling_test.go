@@ -4,8 +4,10 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"runtime"
 	"testing"
+	"testing/synctest"
 
 	"github.com/proxyfleet/fleet/discovery"
 	"github.com/proxyfleet/fleet/internal/diagnosis"
@@ -16,7 +18,7 @@ import (
 )
 
 // bannedFleet returns a function that refreshes the status page of a fleet in which each target has banned each proxy.
-func bannedFleet(t testing.TB, proxies, targets int) (refresh func()) {
+func bannedFleet(t testing.TB, proxies, targets int) (refresh func() (page string)) {
 	store, err := lease.NewMemory(lease.Config{})
 	testenv.Check(t, err)
 	records := make([]proxy.Record, proxies)
@@ -37,11 +39,12 @@ func bannedFleet(t testing.TB, proxies, targets int) (refresh func()) {
 		Cooldowns: store.Cooldowns, Targets: store.Targets, Traffic: new(traffic.Ledger),
 		Diagnoses: func() []traffic.Diagnosis { return diagnosis.All(&journal, store) }})
 	testenv.Check(t, err)
-	return func() {
+	return func() string {
 		w := httptest.NewRecorder()
 		if h.ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost/", nil)); w.Code != http.StatusOK {
 			t.Fatalf("%d %s", w.Code, w.Body)
 		}
+		return w.Body.String()
 	}
 }
 
@@ -56,6 +59,15 @@ func TestStatusPageDoesNotListAllCooldowns(t *testing.T) {
 	if n := (after.TotalAlloc - before.TotalAlloc) / (proxies * targets); n > mostBytes {
 		t.Errorf("a refresh allocates %d bytes for each cooldown, want at most %d", n, mostBytes)
 	}
+}
+
+func TestStatusPageNamesTheLongestCooldownOfAProxy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { // all cooldowns end together, so the first name wins
+		page := bannedFleet(t, 2, 30)()
+		if rows := regexp.MustCompile(`shop0\.example.*and 29 more`).FindAllString(page, -1); len(rows) != 2 {
+			t.Errorf("%d rows name the longest cooldown and count the others, want 2:\n%s", len(rows), page)
+		}
+	})
 }
 
 func BenchmarkStatusPageWithManyCooldowns(b *testing.B) {

@@ -72,7 +72,7 @@ func (a *api) gatherFleet(ctx context.Context) (*page.Fleet, error) {
 		Labels: func(proxies ...string) []string { return label.In(ctx, a.Proxies, proxies...) },
 	}
 	if store, ok := lease.As[coolingStore](a.Leases); ok {
-		f.Available, f.View = store.Availability(), store.View
+		f.Available, f.View = store.Availability(), briefViewOf(store)
 	}
 	if store, ok := lease.As[targetStore](a.Leases); ok {
 		f.Paces = store.Paces()
@@ -86,6 +86,21 @@ func (a *api) gatherFleet(ctx context.Context) (*page.Fleet, error) {
 	return f, nil
 }
 
+// briefViewOf returns page.Fleet.View. A proxy may have thousands of cooldowns, which the full view copies and sorts.
+func briefViewOf(store coolingStore) func(key string) (lease.View, int) {
+	local, ok := store.(history.Store)
+	return func(key string) (lease.View, int) {
+		if !ok || local.History().Longest == nil || local.History().Suspended(key) {
+			return store.View(key), 0
+		}
+		target, until, count := local.History().Longest(key)
+		if count == 0 {
+			return lease.View{}, 0
+		}
+		return lease.View{Cooldowns: []lease.Cooldown{{Target: target, Until: until}}}, count - 1
+	}
+}
+
 // bansOf returns cooldowns that include the longest ban of each proxy, sorted by key and target.
 func bansOf(store partStore) []lease.CooldownInfo {
 	local, ok := store.(history.Store)
@@ -93,11 +108,14 @@ func bansOf(store partStore) []lease.CooldownInfo {
 		return store.ListCooldowns(lease.CooldownFilter{})
 	}
 	longest := map[string]*lease.CooldownInfo{}
+	var c *lease.CooldownInfo // the cooldowns of a proxy mostly come in a row
 	local.History().Cooling(func(key, target, outcome string, _, until time.Time) {
 		if lease.Outcome(outcome) != lease.Banned {
 			return
 		}
-		c := longest[key]
+		if c == nil || c.Key != key {
+			c = longest[key]
+		}
 		if c == nil {
 			c = &lease.CooldownInfo{Key: key, Outcome: lease.Banned}
 			longest[key] = c

@@ -115,6 +115,7 @@ func NewMemory(c Config) (*Memory, error) {
 	m.history.EndCaution = m.endCaution
 	m.history.Unlearn = m.unlearn
 	m.history.Cooling = m.visitCooling
+	m.history.Longest = m.longestCooldown
 	m.history.Suspended = m.isSuspended
 	m.history.Sync = func(ctx context.Context) error { return m.sync(ctx, 0) }
 	m.alarm.ring = m.onAlarm

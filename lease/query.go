@@ -196,6 +196,28 @@ func (m *Memory) visitCooling(visit func(proxy, target, outcome string, since, u
 	})
 }
 
+// longestCooldown is shared.Slot.Longest.
+func (m *Memory) longestCooldown(key string) (target string, until time.Time, count int) {
+	m.locked(func(now time.Time) {
+		p := m.members[key]
+		if p == nil {
+			return
+		}
+		for _, e := range p.exits {
+			for _, c := range e.digest() {
+				if !c.until.After(now) {
+					continue
+				}
+				count++
+				if order := c.until.Compare(until); order > 0 || order == 0 && c.target < target {
+					target, until = c.target, c.until
+				}
+			}
+		}
+	})
+	return target, until, count
+}
+
 func (m *Memory) isSuspended(key string) (is bool) {
 	m.locked(func(time.Time) { is = m.members[key] != nil && m.members[key].suspended() })
 	return is

@@ -164,7 +164,7 @@ func (f *Fleet) whyHeld(key string) why {
 	if f.View == nil {
 		return why{}
 	}
-	view := f.View(key)
+	view, omitted := f.View(key)
 	if !view.SuspendedUntil.IsZero() {
 		return why{Reason: "Suspended after failures", Left: left(view.SuspendedUntil)}
 	}
@@ -174,8 +174,8 @@ func (f *Fleet) whyHeld(key string) why {
 	}
 	longest := slices.MaxFunc(cooling, func(a, b lease.Cooldown) int { return a.Until.Compare(b.Until) })
 	w := why{Reason: clip(cmp.Or(longest.Target, "All targets"), maxName), Left: left(longest.Until)}
-	if len(cooling) > 1 {
-		w.Message = fmt.Sprintf("and %d more", len(cooling)-1)
+	if more := len(cooling) - 1 + omitted; more > 0 {
+		w.Message = fmt.Sprintf("and %d more", more)
 	}
 	return w
 }

@@ -68,8 +68,8 @@ type Fleet struct {
 	// Active has the number of open leases by proxy. It is nil if only the leader has them.
 	Active    map[string]int
 	Available lease.Availability
-	// View returns the cooldowns of a proxy.
-	View      func(key string) lease.View
+	// View returns the cooldowns of a proxy. It may omit all but the longest, and counts the omitted ones whose window lasts.
+	View      func(key string) (view lease.View, omitted int)
 	Cooldowns func() int
 	// Cooling has at least the longest ban of each proxy.
 	Cooling []lease.CooldownInfo

@@ -22,8 +22,10 @@ type Slot struct {
 	EndCaution func(target, part string)
 	Unlearn    func(target, part string)
 	// Cooling visits the cooldowns whose window lasts, in any order and with the store locked. It spares the status page a sorted copy
-	// of them all. Suspended reports whether a proxy is. Both are nil if the cooldowns are in another process.
+	// of them all. Longest counts those of one proxy, and returns the one that ends last. Suspended reports whether a proxy is.
+	// All three are nil if the cooldowns are in another process.
 	Cooling   func(visit func(proxy, target, outcome string, since, until time.Time))
+	Longest   func(proxy string) (target string, until time.Time, count int)
 	Suspended func(proxy string) bool
 
 	once    sync.Once
