@@ -19,6 +19,7 @@ import (
 	"github.com/proxyfleet/fleet/command/internal/child"
 	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/command/internal/console"
+	"github.com/proxyfleet/fleet/command/internal/logging"
 	"github.com/proxyfleet/fleet/command/internal/summary"
 	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/internal/startup"
@@ -115,7 +116,7 @@ func (c *commandRun) say(format string, args ...any) {
 
 // open makes the server, and the environment of the command.
 func (c *commandRun) open(ctx context.Context, o runOptions) error {
-	p, set, err := openWithDocuments(ctx, o, c.logger(o))
+	p, set, err := openWithDocuments(logging.ReserveStdout(ctx), o, c.logger(o))
 	if err != nil {
 		return err
 	}

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
 // span is a span that the collector received.
@@ -186,12 +187,33 @@ func TestSpansOfAnEnd(t *testing.T) {
 	}
 }
 
+// A server starts with an exporter that it does not have, and uses the others.
 func TestUnknownExporter(t *testing.T) {
-	t.Setenv("OTEL_TRACES_EXPORTER", "zipkin")
+	c := collectSpans(t)
+	t.Setenv("OTEL_TRACES_EXPORTER", "zipkin,otlp")
 	p := newPlace(t)
-	p.write("fleet.yaml", p.configuration())
-	r := call(t, "run", "-f", p.path("fleet.yaml"), "--listen", "127.0.0.1:0")
-	if r.code != 1 || !strings.Contains(r.stderr, "OTEL_TRACES_EXPORTER=zipkin") || !complaint.MatchString(r.stderr) {
-		t.Errorf("the start: %+v", r)
+	p.write("fleet.yaml", p.configuration(), login("a"), declared{name: "one"}.String())
+	p.start()
+	c.await(t, "Reconcile Proxy > reconcile.managed > provider.create")
+}
+
+// A command gets its OTEL_* variables as they are and keeps its output to itself, while the run exports to the collector.
+func TestVariablesOfACommand(t *testing.T) {
+	sh := testenv.Installed(t, "sh", "dash")
+	proxy := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer proxy.Close()
+	for value, exported := range map[string]bool{"unset": true, "console": false, "OTLP, console": true, "zipkin": true} {
+		t.Run(value, func(t *testing.T) {
+			c, p := collectSpans(t), newPlace(t)
+			if value != "unset" {
+				t.Setenv("OTEL_TRACES_EXPORTER", value)
+			}
+			p.write("list.txt", proxy.URL)
+			r := call(t, "run", "--proxies", p.path("list.txt"), "--proxies-probe-url", "http://probe.test/", "--leases", p.path("leases.db"),
+				"--", sh, "-c", `printf %s "${OTEL_TRACES_EXPORTER-unset}"`)
+			if r.code != 0 || r.stdout != value || (len(c.received()) > 0) != exported {
+				t.Errorf("the collector has %d spans, and the run has ended as %+.300v", len(c.received()), r)
+			}
+		})
 	}
 }

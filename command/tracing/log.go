@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/go-logr/logr"
 	"go.opentelemetry.io/otel"
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 )
@@ -39,6 +40,17 @@ func (l *errorLogger) Handle(err error) {
 
 // invalidVariable is the warning about a variable that the SDK cannot parse. The SDK then uses its default.
 const invalidVariable = "an OTEL_* variable cannot be read, and counts as not set"
+
+// logVariables makes the SDK warn of variables that it cannot parse, once for each cause and without their values.
+func logVariables(log *slog.Logger) {
+	var said sync.Map
+	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) {
+		if _, again := said.LoadOrStore(withoutValue(err), true); !again {
+			log.Warn(invalidVariable, "err", withoutValue(err))
+		}
+	}))
+	otel.SetLogger(logr.FromSlogHandler(messageOnly{log.Handler()}))
+}
 
 // withoutValue cuts an error off before it quotes the variable's value, which may hold a password.
 func withoutValue(err error) string {

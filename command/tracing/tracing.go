@@ -14,14 +14,10 @@ package tracing
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"log/slog"
 	"os"
 	"strings"
 
-	"github.com/go-logr/logr"
-	"go.opentelemetry.io/contrib/exporters/autoexport"
 	"go.opentelemetry.io/otel"
 	"go.opentelemetry.io/otel/attribute"
 	"go.opentelemetry.io/otel/sdk/resource"
@@ -30,41 +26,40 @@ import (
 	"go.opentelemetry.io/otel/trace/noop"
 )
 
-// The variables that decide whether there are spans at all. The exporters read further ones.
+// The variables that choose the exporters. The exporters read further ones.
 const (
 	disabled       = "OTEL_SDK_DISABLED"
 	exporter       = "OTEL_TRACES_EXPORTER"
 	endpoint       = "OTEL_EXPORTER_OTLP_ENDPOINT"
 	tracesEndpoint = "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT"
+	protocol       = "OTEL_EXPORTER_OTLP_PROTOCOL"
+	tracesProtocol = "OTEL_EXPORTER_OTLP_TRACES_PROTOCOL"
 )
 
 // Open is the value for [github.com/proxyfleet/fleet/command.Program.Tracing]. Unless the environment names an exporter or an
 // endpoint, no SDK runs and spans cost nothing. Call Open once in a process: it redirects the SDK's global handlers to log.
+//
+// The variables may be meant for the command of a run. So Open changes none, warns of a value that it cannot use instead of
+// failing, and leaves the exporter console to such a command.
 func Open(ctx context.Context, version string, log *slog.Logger) (_ trace.TracerProvider, shutdown func(context.Context) error, _ error) {
-	if !wanted(log) {
+	var exporters []sdk.SpanExporter
+	if enabled(log) {
+		exporters = openExporters(ctx, exporterNames(log), log)
+	}
+	if len(exporters) == 0 {
 		return noop.NewTracerProvider(), func(context.Context) error { return nil }, nil
 	}
-	otel.SetErrorHandler(otel.ErrorHandlerFunc(func(err error) { log.Warn(invalidVariable, "err", withoutValue(err)) }))
-	otel.SetLogger(logr.FromSlogHandler(messageOnly{log.Handler()}))
-	if err := os.Setenv(exporter, value(exporter)); err != nil { // autoexport does not normalize it
-		return nil, nil, err
+	options, batch := []sdk.TracerProviderOption{sdk.WithResource(describe(ctx, version))}, batchOptions(log)
+	for _, to := range exporters {
+		options = append(options, sdk.WithBatcher(&slowExportLogger{SpanExporter: to, log: log}, batch...))
 	}
-	// autoexport also links exporters for logs and metrics (3.6 MB), but it follows the specification of the variables.
-	to, err := autoexport.NewSpanExporter(ctx)
-	if err != nil {
-		return nil, nil, fmt.Errorf("%s=%s with the protocol of OTEL_EXPORTER_OTLP_PROTOCOL: %w", exporter, os.Getenv(exporter), err)
-	}
-	process, err := describe(ctx, version)
-	if err != nil {
-		return nil, nil, errors.New("OTEL_RESOURCE_ATTRIBUTES must be name=value, and more of them behind commas, with other characters percent-encoded")
-	}
-	spans := sdk.NewTracerProvider(sdk.WithBatcher(&slowExportLogger{SpanExporter: to, log: log}), sdk.WithResource(process))
+	spans := sdk.NewTracerProvider(options...)
 	otel.SetErrorHandler(&errorLogger{log: log})
 	return spans, spans.Shutdown, nil
 }
 
-// wanted reports whether the environment asks for spans. The exporters do not check that: by default they send to localhost.
-func wanted(log *slog.Logger) bool {
+// enabled reports whether the environment allows spans.
+func enabled(log *slog.Logger) bool {
 	switch value(disabled) {
 	case "true":
 		return false
@@ -72,20 +67,19 @@ func wanted(log *slog.Logger) bool {
 	default:
 		log.Warn(disabled + " is neither true nor false, and counts as false")
 	}
-	if to := value(exporter); to != "" {
-		return to != "none"
-	}
-	return value(endpoint) != "" || value(tracesEndpoint) != ""
+	return true
 }
 
 // value returns the value of a variable, trimmed and in lower case.
 func value(variable string) string { return strings.ToLower(strings.TrimSpace(os.Getenv(variable))) }
 
 // describe returns the attributes of this process. The environment overrides them.
-func describe(ctx context.Context, version string) (*resource.Resource, error) {
-	return resource.New(ctx,
+func describe(ctx context.Context, version string) *resource.Resource {
+	// After an error it has the readable attributes. The SDK reads the variable again, and warns then.
+	process, _ := resource.New(ctx,
 		resource.WithTelemetrySDK(),
 		resource.WithAttributes(attribute.String("service.name", "proxyfleet"), attribute.String("service.version", version)),
 		resource.WithFromEnv(),
 	)
+	return process
 }

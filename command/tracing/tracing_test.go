@@ -17,6 +17,8 @@ import (
 	sdk "go.opentelemetry.io/otel/sdk/trace"
 	collector "go.opentelemetry.io/proto/otlp/collector/trace/v1"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/proxyfleet/fleet/command/internal/logging"
 )
 
 // received holds the span names and resource attributes that a collector got.
@@ -48,8 +50,8 @@ func collect(t *testing.T, variables map[string]string, log io.Writer) (got rece
 	}))
 	defer server.Close()
 	for _, name := range []string{disabled, exporter, endpoint, tracesEndpoint, "OTEL_TRACES_SAMPLER", "OTEL_TRACES_SAMPLER_ARG",
-		"OTEL_EXPORTER_OTLP_PROTOCOL", "OTEL_EXPORTER_OTLP_HEADERS", "OTEL_EXPORTER_OTLP_TIMEOUT", "OTEL_SPAN_ATTRIBUTE_COUNT_LIMIT",
-		"OTEL_SERVICE_NAME", "OTEL_RESOURCE_ATTRIBUTES"} {
+		protocol, tracesProtocol, "OTEL_EXPORTER_OTLP_HEADERS", "OTEL_EXPORTER_OTLP_TIMEOUT", "OTEL_SPAN_ATTRIBUTE_COUNT_LIMIT",
+		"OTEL_SERVICE_NAME", "OTEL_RESOURCE_ATTRIBUTES", "OTEL_BSP_MAX_QUEUE_SIZE", "OTEL_BSP_MAX_EXPORT_BATCH_SIZE", "OTEL_BSP_SCHEDULE_DELAY"} {
 		t.Setenv(name, strings.ReplaceAll(variables[name], "SERVER", server.URL))
 	}
 	made, shutdown, err := Open(t.Context(), "v1", slog.New(slog.NewTextHandler(log, nil)))
@@ -112,15 +114,49 @@ func TestSpansSayWhoSentThem(t *testing.T) {
 	}
 }
 
-func TestWhatIsUnknownIsRefusedByName(t *testing.T) {
-	for _, variables := range []map[string]string{
-		{exporter: "zipkin"},
-		{exporter: "otlp", "OTEL_EXPORTER_OTLP_PROTOCOL": "carrier-pigeon"},
-		{endpoint: "SERVER", "OTEL_RESOURCE_ATTRIBUTES": "zone"},
+// A value that cannot be used costs one warning, and counts as not set.
+func TestWhatIsUnknownIsIgnored(t *testing.T) {
+	for _, test := range []struct {
+		variables map[string]string
+		spans     int
+	}{
+		{map[string]string{exporter: "zipkin"}, 0},
+		{map[string]string{exporter: "zipkin", endpoint: "SERVER"}, 1},
+		{map[string]string{exporter: "zipkin,none", endpoint: "SERVER"}, 0},
+		{map[string]string{exporter: "jaeger, otlp,zipkin,otlp,", endpoint: "SERVER"}, 1},
+		{map[string]string{endpoint: "SERVER", protocol: "carrier-pigeon"}, 1},
+		{map[string]string{endpoint: "SERVER", "OTEL_RESOURCE_ATTRIBUTES": "zone"}, 1},
+		{map[string]string{endpoint: "SERVER", "OTEL_RESOURCE_ATTRIBUTES": "zone=%zz"}, 1},
+		{map[string]string{endpoint: "SERVER", "OTEL_BSP_MAX_QUEUE_SIZE": "-1"}, 1},
+		{map[string]string{endpoint: "SERVER", "OTEL_BSP_MAX_QUEUE_SIZE": "99999999999999"}, 1},
+		{map[string]string{endpoint: "SERVER", "OTEL_BSP_MAX_EXPORT_BATCH_SIZE": "-1"}, 1},
+		{map[string]string{endpoint: "SERVER", "OTEL_BSP_SCHEDULE_DELAY": "0"}, 1},
 	} {
-		_, err := collect(t, variables, io.Discard)
-		if err == nil || !strings.Contains(err.Error(), "OTEL_") {
-			t.Errorf("%v: %v", variables, err)
+		var log bytes.Buffer
+		got, err := collect(t, test.variables, &log)
+		if err != nil || len(got.spans) != test.spans || strings.Count(log.String(), "\n") != 1 {
+			t.Errorf("%v: the collector got %v, %v, want %d spans and one warning:\n%s", test.variables, got.spans, err, test.spans, &log)
+		}
+	}
+}
+
+func TestProtocols(t *testing.T) {
+	types := make(chan string, 1)
+	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { types <- r.Header.Get("Content-Type") }))
+	defer server.Close()
+	for _, test := range [][3]string{{"http/json", "", "json"}, {"grpc", " HTTP/JSON", "json"}, {"http/json", "http/protobuf", "x-protobuf"}} {
+		_, err := collect(t, map[string]string{endpoint: server.URL, protocol: test[0], tracesProtocol: test[1]}, io.Discard)
+		if err != nil || len(types) == 0 || <-types != "application/"+test[2] {
+			t.Errorf("%q: the collector has not got that encoding: %v", test, err)
+		}
+	}
+}
+
+// Only a process that owns its standard output prints spans there.
+func TestConsole(t *testing.T) {
+	for ctx, want := range map[context.Context]int{t.Context(): 2, logging.ReserveStdout(t.Context()): 1} {
+		if got := openExporters(ctx, []string{"console", "otlp"}, slog.New(slog.DiscardHandler)); len(got) != want {
+			t.Errorf("got %d exporters, want %d", len(got), want)
 		}
 	}
 }
@@ -137,7 +173,8 @@ func TestVariablesAreNotLogged(t *testing.T) {
 		{map[string]string{"OTEL_TRACES_SAMPLER": "Planted"}, "unsupported sampler"},
 		{map[string]string{"OTEL_TRACES_SAMPLER": "traceidratio", "OTEL_TRACES_SAMPLER_ARG": "Planted"}, "parsing sampler argument"},
 		{map[string]string{"OTEL_SPAN_ATTRIBUTE_COUNT_LIMIT": "Planted"}, ""},
-		{map[string]string{"OTEL_RESOURCE_ATTRIBUTES": "Planted"}, ""}, // an error
+		{map[string]string{"OTEL_RESOURCE_ATTRIBUTES": "Planted"}, invalidVariable},
+		{map[string]string{protocol: "Planted"}, protocol},
 	} {
 		var log bytes.Buffer
 		test.variables[endpoint] = "SERVER"

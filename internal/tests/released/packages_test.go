@@ -3,8 +3,8 @@ package released
 // These imports make go test compile the program's dependencies before the timeout starts. With empty caches that takes minutes.
 import (
 	_ "github.com/spf13/cobra"
-	_ "go.opentelemetry.io/contrib/exporters/autoexport"
 
+	_ "github.com/proxyfleet/fleet/command/tracing"
 	_ "github.com/proxyfleet/fleet/controller"
 	_ "github.com/proxyfleet/fleet/lease/boltlog"
 	_ "github.com/proxyfleet/fleet/manifest"
