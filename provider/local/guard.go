@@ -13,6 +13,7 @@ import (
 type guard struct {
 	allowed destination.List
 	mail    bool // the ports that take mail are like all others
+	offLink bool // the networks of the host's interfaces count as private
 	host    *host
 	isOwn   func(netip.AddrPort) bool // reports whether one of our listeners is there
 }
@@ -53,9 +54,21 @@ func (g guard) check(to netip.AddrPort) error {
 	case destination.IsInternal(a):
 		return refuse("it is a loopback, private or reserved address that allowedDestinations does not have for this port")
 	}
-	isHost, err := g.host.has(a)
+	return g.checkNearby(to.Addr())
+}
+
+// checkNearby returns a refusal for a public address that belongs to the host, or with offLink to a neighbor.
+func (g guard) checkNearby(a netip.Addr) error {
+	isHost, err := g.host.has(destination.Embedded(a))
 	if isHost {
-		return refuse("it is an address of this host that allowedDestinations does not have for this port")
+		return &refusal{a, "it is an address of this host that allowedDestinations does not have for this port"}
+	}
+	if err != nil || !g.offLink {
+		return err
+	}
+	isNeighbor, err := g.host.onLink(a)
+	if isNeighbor {
+		return &refusal{a, "it is an address in this host's own network that allowedDestinations does not have for this port"}
 	}
 	return err
 }

@@ -111,7 +111,7 @@ func TestGuard(t *testing.T) {
 	} {
 		h := &host{
 			pool:       pool{listen: addresses("203.0.113.10"), source: addresses("203.0.113.20", "2001:db8::20")},
-			interfaces: func() ([]netip.Addr, error) { return addresses("203.0.113.1", "2001:db8::1", "2002:cb00:7103::1"), nil },
+			interfaces: interfacesWith("203.0.113.1/24", "2001:db8::1/64", "2002:cb00:7103::1/64"),
 		}
 		t.Run(c.name, func(t *testing.T) {
 			allowed, err := destination.ParseList("allowed", c.allowed)
@@ -127,6 +127,33 @@ func TestGuard(t *testing.T) {
 				t.Errorf("check(%s) = %v, want %q", c.destination, err, c.want)
 			}
 		})
+	}
+}
+
+func TestGuardOffLink(t *testing.T) {
+	allowed, err := destination.ParseList("allowed", []string{"203.0.113.9:443"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	h := &host{interfaces: interfacesWith("203.0.113.1/25", "198.51.100.1/32", "2001:db8:1::1/64", "2001:db8:2::1/128", "2002:c000:201::1/64")}
+	g := guard{allowed: allowed, offLink: true, host: h, isOwn: func(netip.AddrPort) bool { return false }}
+	for to, refused := range map[string]bool{
+		"203.0.113.2:80": true, "[::ffff:203.0.113.2]:80": true, "[64:ff9b::cb00:7102]:80": true, "203.0.113.9:80": true,
+		"[2001:db8:1::2]:80": true, "[2001:db8:1::2%eth0]:80": true, "[2001:db8:2::2]:80": true, "[2002:c000:201::2]:80": true,
+		"203.0.113.9:443": false, "203.0.113.128:80": false, "198.51.100.2:80": false, "[2001:db8:1:1::2]:80": false,
+	} {
+		if err := g.check(netip.MustParseAddrPort(to)); (err != nil) != refused {
+			t.Errorf("check(%s) = %v", to, err)
+		}
+	}
+}
+
+func interfacesWith(list ...string) func() ([]netip.Prefix, error) {
+	return func() (all []netip.Prefix, _ error) {
+		for _, text := range list {
+			all = append(all, netip.MustParsePrefix(text))
+		}
+		return all, nil
 	}
 }
 
@@ -167,7 +194,7 @@ func TestGuardOfUnknownHost(t *testing.T) {
 	unknown := errors.New("planted")
 	g := guard{
 		allowed: loopback,
-		host:    &host{interfaces: func() ([]netip.Addr, error) { return nil, unknown }},
+		host:    &host{interfaces: func() ([]netip.Prefix, error) { return nil, unknown }},
 		isOwn:   func(netip.AddrPort) bool { return false },
 	}
 	for destination, want := range map[string]error{"93.184.216.34:443": unknown, "127.0.0.1:80": nil} {

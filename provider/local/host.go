@@ -17,11 +17,12 @@ const hostAge = 5 * time.Second
 // host knows this host's addresses: those of its interfaces, and those of the pool, which may be local only by a route.
 type host struct {
 	pool       pool
-	interfaces func() ([]netip.Addr, error)
+	interfaces func() ([]netip.Prefix, error)
 
 	mu    sync.Mutex
 	known map[netip.Addr]bool
-	until time.Time // when known is too old
+	links map[netip.Prefix]bool
+	until time.Time // when known and links are too old
 }
 
 func newHost(p pool) *host { return &host{pool: p, interfaces: interfaceAddresses} }
@@ -30,32 +31,66 @@ func newHost(p pool) *host { return &host{pool: p, interfaces: interfaceAddresse
 func (h *host) has(a netip.Addr) (bool, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if now := time.Now(); !now.Before(h.until) {
-		found, err := h.interfaces()
-		if err != nil {
-			return false, fmt.Errorf("the addresses of this host are not known: %w", err)
-		}
-		h.known, h.until = map[netip.Addr]bool{}, now.Add(hostAge)
-		for _, own := range slices.Concat(h.pool.listen, h.pool.source, found) {
-			h.known[destination.Embedded(own)] = true
-		}
+	if err := h.refresh(); err != nil {
+		return false, err
 	}
 	return h.known[a], nil
 }
 
-// interfaceAddresses returns the addresses of all interfaces.
-func interfaceAddresses() ([]netip.Addr, error) {
+// onLink reports whether a, or the address embedded in it, is in the network of an interface. It fails like has.
+func (h *host) onLink(a netip.Addr) (bool, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if err := h.refresh(); err != nil {
+		return false, err
+	}
+	a, embedded := a.WithZone(""), destination.Embedded(a)
+	for link := range h.links {
+		if link.Contains(a) || link.Contains(embedded) {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+func (h *host) refresh() error {
+	now := time.Now()
+	if now.Before(h.until) {
+		return nil
+	}
+	found, err := h.interfaces()
+	if err != nil {
+		return fmt.Errorf("the addresses of this host are not known: %w", err)
+	}
+	h.known, h.links, h.until = map[netip.Addr]bool{}, map[netip.Prefix]bool{}, now.Add(hostAge)
+	for _, own := range slices.Concat(h.pool.listen, h.pool.source) {
+		h.known[destination.Embedded(own)] = true
+	}
+	for _, own := range found {
+		h.known[destination.Embedded(own.Addr())] = true
+		if own.Bits() == 128 { // DHCPv6 assigns an address without the length of its network, which is 64 bits
+			own = netip.PrefixFrom(own.Addr(), 64)
+		}
+		if !own.IsSingleIP() {
+			h.links[own.Masked()] = true
+		}
+	}
+	return nil
+}
+
+// interfaceAddresses returns the addresses of all interfaces, each with the length of its network.
+func interfaceAddresses() ([]netip.Prefix, error) {
 	found, err := net.InterfaceAddrs()
 	if err != nil {
 		return nil, err
 	}
-	var all []netip.Addr
+	var all []netip.Prefix
 	for _, f := range found {
 		prefix, err := netip.ParsePrefix(f.String())
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, prefix.Addr())
+		all = append(all, prefix)
 	}
 	return all, nil
 }

@@ -12,8 +12,8 @@ import (
 func TestHostLooksAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		old, added := netip.MustParseAddr("203.0.113.1"), netip.MustParseAddr("203.0.113.2")
-		found, broken := []netip.Addr{old}, error(nil)
-		h := &host{interfaces: func() ([]netip.Addr, error) { return found, broken }}
+		found, broken := []netip.Prefix{netip.PrefixFrom(old, 24)}, error(nil)
+		h := &host{interfaces: func() ([]netip.Prefix, error) { return found, broken }}
 		expect := func(a netip.Addr, want bool) {
 			t.Helper()
 			if got, err := h.has(a); err != nil || got != want {
@@ -23,7 +23,7 @@ func TestHostLooksAgain(t *testing.T) {
 		expect(old, true)
 		expect(added, false)
 
-		found = []netip.Addr{added}
+		found = []netip.Prefix{netip.PrefixFrom(added, 24)}
 		time.Sleep(hostAge)
 		expect(added, true)
 		expect(old, false)

@@ -11,6 +11,7 @@ import (
 )
 
 // Single is one proxy of this package that belongs to no fleet and keeps no file. It listens on a free port of 127.0.0.1.
+// It runs on a crawler's host, behind its firewall, so the networks of the host's interfaces count as private.
 type Single struct {
 	// Address is where it listens, and Credentials are its random login.
 	Address     netip.AddrPort
@@ -34,7 +35,7 @@ func Listen(allowedDestinations []string, log *slog.Logger) (*Single, error) {
 		return nil, err
 	}
 	var own atomic.Value
-	g := guard{allowed: s.allowed, host: newHost(s.pool), isOwn: func(where netip.AddrPort) bool { return own.Load() == where }}
+	g := guard{allowed: s.allowed, offLink: true, host: newHost(s.pool), isOwn: func(where netip.AddrPort) bool { return own.Load() == where }}
 	l, err := listen(record{Address: s.pool.listen[0]}, netip.Addr{}, g, gate, log)
 	if err != nil {
 		return nil, err
