@@ -45,7 +45,9 @@ func (g group) entries(yield func(value) bool) {
 type envelope struct {
 	groups []group
 	others []group // arrays whose elements are no entries
-	fields int
+	// portless is the first array or object with a host but no port. Without groups, its warnings name the cause.
+	portless []group
+	fields   int
 }
 
 // openEnvelope finds the groups of entries in a document. It returns none if the document may be one entry.
@@ -84,6 +86,9 @@ func (e *envelope) choose(root value) []group {
 	if root.text[0] == '[' && len(e.groups) == 0 {
 		return []group{{value: root}}
 	}
+	if len(e.groups) == 0 {
+		return e.portless
+	}
 	return e.groups
 }
 
@@ -103,6 +108,7 @@ func (e *envelope) search(object value, path string, depth int) (p Paging) {
 			return p
 		}
 		others++
+		e.notePortless(v, group{value: object, keyed: []value{v}})
 		p.add(e.searchField(v, path, depth))
 	}
 	// Without IDs, a string beside other fields is more likely a message that names a host.
@@ -147,6 +153,7 @@ func (e *envelope) searchOthers() (p Paging) {
 			if v.isEntry() { // an array of entries, whose first ones are unreadable
 				break
 			}
+			e.notePortless(v, array)
 			before := len(e.groups)
 			if e.fields++; e.fields > maxEnvelope {
 				return p
@@ -157,6 +164,16 @@ func (e *envelope) searchOthers() (p Paging) {
 		}
 	}
 	return p
+}
+
+// notePortless keeps the group of a value that lacks only a port.
+func (e *envelope) notePortless(v value, g group) {
+	if e.portless != nil || v.text[0] != '{' || len(v.text) > maxObject {
+		return
+	}
+	if _, err := parseObject(v.text); errors.Is(err, errNoPort) {
+		e.portless = []group{g}
+	}
 }
 
 // below returns the path of a field.

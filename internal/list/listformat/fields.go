@@ -14,10 +14,27 @@ import (
 // fields are the parts of a line before validation.
 type fields struct {
 	scheme, host, port, username, password string
+	ports                                  schemePorts // instead of port
 	maxLeases, rotating                    string
 	attributes                             map[string]string
 	note                                   note
 	ignored                                []string // titles
+}
+
+// schemePorts are the ports of a proxy that has one for each protocol. Some may be empty.
+type schemePorts struct{ http, https, socks string }
+
+// choose returns the port for a scheme, or else another one with its own scheme. A port for "HTTPS" takes CONNECT without TLS,
+// unless the list says otherwise.
+func (p schemePorts) choose(wanted proxy.Scheme) (proxy.Scheme, string) {
+	plain := cmp.Or(p.http, p.https)
+	switch {
+	case wanted == proxy.HTTPS && p.https != "":
+		return proxy.HTTPS, p.https
+	case wanted == proxy.SOCKS5H && p.socks != "", plain == "":
+		return proxy.SOCKS5H, p.socks
+	}
+	return proxy.HTTP, plain
 }
 
 // entry returns the entry with the first port of a range, and the last port.
@@ -25,6 +42,9 @@ func (f fields) entry(defaultScheme proxy.Scheme) (Entry, int32, error) {
 	scheme, err := parseScheme(cmp.Or(f.scheme, string(defaultScheme)))
 	if err != nil {
 		return Entry{}, 0, err
+	}
+	if f.ports != (schemePorts{}) {
+		scheme, f.port = f.ports.choose(scheme)
 	}
 	first, last, err := parsePorts(f.port)
 	if err != nil {

@@ -165,11 +165,13 @@ func (r *objectRow) addField(v value) {
 	}
 }
 
-// addNested adds the attributes and credentials of an inner object, such as "geolocation". An address there is not the proxy's.
+// addNested adds the attributes, credentials and ports of an inner object, such as "geolocation". An address there is not the proxy's.
 func (r *objectRow) addNested(object value) {
 	for v := range object.members() {
 		if c := columnOf(v.key); v.text[0] != '{' && (c.isAttribute() || c == usernameColumn || c == passwordColumn) {
 			r.addField(v)
+		} else if port := portColumnOf(string(c) + "port"); port != "" && strings.TrimSuffix(string(columnOf(object.key)), "s") == "port" {
+			r.add(string(port), v.cell())
 		} else if len(r.titles) < maxIgnored {
 			r.add("in "+object.key, "")
 		}

@@ -34,18 +34,80 @@ func parseLine(line string) (fields, error) {
 
 // parseAddress parses a proxy in one of the forms that errForm names. Only the credentials of a URL are percent-decoded.
 func parseAddress(s string) (fields, error) {
-	f, err := onePort.parse(s)
-	if errors.Is(err, errForm) && strings.Contains(s, "-") {
-		return portRange.parse(s)
+	f, err := parseOne(s)
+	if (errors.Is(err, errAmbiguous) || mayHoldSeveral(f.username) || mayHoldSeveral(f.password)) && holdsSeveral(s) {
+		return fields{}, errOneLine
 	}
 	return f, err
 }
 
-func (x syntax) parse(s string) (fields, error) {
-	var scheme string
-	if name, rest := cutRun(s, wordBytes); name != "" && strings.HasPrefix(rest, "://") {
-		scheme, s = name, rest[len("://"):]
+// parseOne is parseAddress for a text that holds at most one proxy.
+func parseOne(s string) (fields, error) {
+	f, err := onePort.parse(s)
+	if errors.Is(err, errForm) && strings.Contains(s, "-") {
+		f, err = portRange.parse(s)
 	}
+	if other := parseLoginLast(s); other.host != "" {
+		return chooseLoginLast(other, f, err)
+	}
+	return f, err
+}
+
+// parseLoginLast parses host:port@user:pass. Its host must be plausible, or user:1234@host:port would match.
+func parseLoginLast(s string) fields {
+	scheme, s := cutScheme(s)
+	f, rest := portRange.cutAddress(s)
+	login, ok := strings.CutPrefix(rest, "@")
+	if !ok || !f.isPlausible() {
+		return fields{}
+	}
+	if f.username, f.password, ok = strings.Cut(login, ":"); !ok || f.username == "" {
+		return fields{}
+	}
+	f.scheme = scheme
+	return f
+}
+
+// chooseLoginLast decides between the result of parseLoginLast and that of the usual forms.
+func chooseLoginLast(f, usual fields, err error) (fields, error) {
+	login := f.username + ":" + f.password
+	other, _ := portRange.cutAddress(login)
+	switch {
+	case err == nil && usual.hasValidPort() && hostRank(f.host) == ipAddress && !usual.isPlausible():
+		return fields{}, errAmbiguous
+	case err == nil && usual.hasValidPort(), beginsWithAddress(login[strings.LastIndexByte(login, '@')+1:]):
+		return usual, err
+	case hostRank(other.host) >= max(hostRank(f.host), domainName): // its port may have a typing error
+		return fields{}, errAmbiguous
+	}
+	return f, nil
+}
+
+// beginsWithAddress reports whether a text is host:port, which a country or a remark may follow.
+func beginsWithAddress(s string) bool {
+	f, rest := portRange.cutAddress(s)
+	return f.host != "" && f.hasValidPort() && (rest == "" || strings.ContainsAny(rest[:1], ":/ "+separators))
+}
+
+// isPlausible reports whether a reading has a port, and a host that no word of a login resembles.
+func (f fields) isPlausible() bool {
+	return (hostRank(f.host) >= domainName || f.host == "localhost") && f.hasValidPort()
+}
+
+func (f fields) hasValidPort() bool {
+	_, _, err := parsePorts(f.port)
+	return err == nil
+}
+
+func cutScheme(s string) (scheme, rest string) {
+	if name, rest := cutRun(s, wordBytes); name != "" && strings.HasPrefix(rest, "://") {
+		return name, rest[len("://"):]
+	}
+	return "", s
+}
+
+func (x syntax) parse(s string) (fields, error) {
+	scheme, s := cutScheme(s)
 	first, last := x.hostFirst(s), x.hostLast(s)
 	first.scheme, last.scheme = scheme, scheme
 	if scheme != "" && hostRank(last.host) >= max(hostRank(first.host), singleLabel) {

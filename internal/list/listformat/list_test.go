@@ -1,7 +1,9 @@
 package listformat
 
 import (
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -67,6 +69,96 @@ func TestUnreadableLineCostsNoOther(t *testing.T) {
 	} {
 		if got := describe(t, "a:1\n"+line+"\nb:2\n"); got != "http a 1 /; !2; http b 2 /" {
 			t.Errorf("%.40q: %s", line, got)
+		}
+	}
+}
+
+// A login must not swallow the other proxies of its line, but may hold what joins them.
+func TestSeveralProxiesOnALine(t *testing.T) {
+	forms := []string{
+		"http://u:sesame@%s", "socks5://u:sesame@%s/", "u:sesame@%s", "%s:u:sesame", "%s@u:sesame", "http://u:a,sesame@%s", "%s:u:a,sesame", "%s", "http://%s",
+	}
+	for _, joint := range []string{",", ", ", ";", "|", " ", "\t", "<br>", `\n`, `","`} {
+		for _, a := range forms {
+			for _, b := range forms {
+				for _, hosts := range [][2]string{{"192.0.2.1:80", "192.0.2.2:80"}, {"gate.example:1", "gate.example:2"}} {
+					line := fmt.Sprintf(a, hosts[0]) + joint + fmt.Sprintf(b, hosts[1])
+					if got := describe(t, line); got != "!1" {
+						t.Errorf("%q is %q", line, got)
+					}
+				}
+			}
+		}
+	}
+	for _, list := range []string{
+		"http://u:p@a:1,http://u:p@b:2,http://u:p@c:3", "u:p@a:1;u:p@b:2", "u:p,@a:1;u:,p@b:2", "key@a.b:1,key@c.b:1", "a:1:u:p b:2:u:p", "http://u:p@a.b:1http://u:p@a.b:2", `[{"proxy":"u:p@a:1,u:p@b:2"}]`,
+	} {
+		if _, err := new(Scanner{Warn: func(int, error) {}}).Scan([]byte(list)); !errors.Is(err, errOneLine) {
+			t.Errorf("%q: %v", list, err)
+		}
+	}
+	ambiguous := []string{"192.0.2.1:80@u:1234,ab", "192.0.2.1:80@u:a@b:1,c"} // the host may be u, or b
+	for _, password := range []string{"a,b", "a,b,c", ",", "1234,ab", "a;b|c d", "a,b:12", "a,b@c", "a,b.c:12", "a,http://b", "a@b:1,c", "a,b:c", `a\nb`} {
+		for _, form := range []string{"http://u:%s@192.0.2.1:80", "u:%s@192.0.2.1:80", "192.0.2.1:80:u:%s", "192.0.2.1:80@u:%s"} {
+			line := fmt.Sprintf(form, password)
+			if got := describe(t, line); got != "http 192.0.2.1 80 u/"+password && !slices.Contains(ambiguous, line) {
+				t.Errorf("%q is %q", line, got)
+			}
+		}
+	}
+}
+
+// A user with a dot, and the digits that begin its password, look like a proxy.
+func TestUserThatResemblesAHost(t *testing.T) {
+	for _, login := range []string{"jo.doe:12,ab", "jo.doe:12|", "jo@example.com:12,ab", "jo@example.com:12,a:b", "jo.doe:12@a"} {
+		for _, end := range []string{"", ":DE"} {
+			line := login + "@gate.example.com:80" + end
+			if got := describe(t, line); !strings.HasPrefix(got, "http gate.example.com 80 "+strings.Replace(login, ":", "/", 1)) {
+				t.Errorf("%q is %q", line, got)
+			}
+		}
+	}
+}
+
+func TestLoginAfterTheAddress(t *testing.T) {
+	for _, c := range [][2]string{
+		{"192.0.2.1:80@u:p%41:@x", "http 192.0.2.1 80 u/p%41:@x"},
+		{"socks5://gate.example:1-2@me@example.com:p", "socks5h gate.example 1 me@example.com/p; socks5h gate.example 2 me@example.com/p"},
+		{"[::1]:80@jo.doe:12ab\nlocalhost:80@u:123456", "http ::1 80 jo.doe/12ab; http localhost 80 u/123456"},
+		{"proxy,country\na.b:80@u:p,DE", "http a.b 80 u/p map[country:DE]"},
+		{"jo.doe:1234@192.0.2.1:80\njo.doe:1234@192.0.2.1:81:DE", "http 192.0.2.1 80 jo.doe/1234; http 192.0.2.1 81 jo.doe/1234 map[country:DE]"},
+		{"http://jo.doe:1234@a.b:80\nhttp://jo.doe:1234@h:80", "http a.b 80 jo.doe/1234; http h 80 jo.doe/1234"},
+		{"h:80@u:sesame\na.b:80@u:1234\nhttp://192.0.2.1:80@u:1234\njo.doe:1234@a.b:80x\njo.doe:1234@a.b:99999\na.b:80@sesame", "!1; !2; !3; !4; !5; !6"},
+	} {
+		if got := describe(t, c[0]); got != c[1] {
+			t.Errorf("%q is %q, want %q", c[0], got, c[1])
+		}
+	}
+}
+
+func TestPortsByProtocol(t *testing.T) {
+	for _, c := range [][2]string{
+		{`{"data":[{"ip":"h","http_port":1,"socks5_port":2},{"ip":"h","port_http":"3"},{"ip":"h","httpsPort":4}]}`, "http h 1 /; http h 3 /; http h 4 /"},
+		{`{"list":{"7":{"ip":"h","port_http":null,"port_socks":2},"8":{"ip":"h","httpProxyPort":0,"socksPort":3}}}`, "socks5h h 2 /; socks5h h 3 /"},
+		{`[{"ip":"h","protocol":"SOCKS5","port_http":1,"port_socks":2},{"ip":"h","protocol":"HTTPS","port_http":1}]`, "socks5h h 2 /; http h 1 /"},
+		{`[{"ip":"h","scheme":"https","http_port":1,"https_port":2}]`, "https h 2 /"},
+		{`[{"ip":"h","socks5_port":1,"port":2},{"host":"h:3","http_port":4}]`, "http h 2 /; http h 3 /"},
+		{`[{"ip":"h","ports":{"socks5":1,"http|https":2},"speed":{"http":3}}]`, "http h 2 /"},
+		{"IP;SOCKS5 Port;HTTP Port\nh;1;2.0\nh;3;\nh;;", "http h 2 /; socks5h h 3 /; !4"},
+	} {
+		if got := describe(t, c[0]); got != c[1] {
+			t.Errorf("%q is %q, want %q", c[0], got, c[1])
+		}
+	}
+	var got Entry
+	socks := Scanner{Scheme: "socks5h", Add: func(_ Line, e *Entry) error { got = *e; return nil }}
+	if _, err := socks.Scan([]byte(`{"ip":"h","http_port":1,"socks_port":2}`)); err != nil || got.Endpoint.Port != 2 {
+		t.Errorf("with the default scheme socks5h, the entry is %v, %v", got.Endpoint, err)
+	}
+	const entry = `{"ip":"192.0.2.1","gate":80}`
+	for _, list := range []string{entry, "[" + entry + "]", `{"data":{"items":[` + entry + "]}}", `{"data":` + entry + "}", `{"list":{"7":` + entry + "}}"} {
+		if _, err := new(Scanner{Warn: func(int, error) {}}).Scan([]byte(list)); !errors.Is(err, errNoPort) {
+			t.Errorf("%s: %v", list, err)
 		}
 	}
 }

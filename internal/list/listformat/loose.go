@@ -58,7 +58,7 @@ func doubtOf(password string) note {
 func parseLoose(line string) (fields, error) {
 	line = trim(strings.TrimLeftFunc(line, func(r rune) bool { return unicode.Is(unicode.Regional_Indicator, r) })) // a flag
 	for _, parse := range []func(string) (fields, error){parseChain, parseCountry, parseCells, parseRemark} {
-		if f, err := parse(line); hostRank(f.host) >= domainName || f.host == "localhost" {
+		if f, err := parse(line); hostRank(f.host) >= domainName || f.host == "localhost" || errors.Is(err, errOneLine) {
 			return f, err
 		}
 	}

@@ -27,6 +27,9 @@ const (
 	hostColumn      column = "host"
 	ipColumn        column = "ip" // beside a host column, it is the exit address
 	portColumn      column = "port"
+	httpPortColumn  column = "httpport"
+	httpsPortColumn column = "httpsport"
+	socksPortColumn column = "socksport"
 	schemeColumn    column = "scheme"
 	typeColumn      column = "type" // a scheme, or a word such as "residential"
 	usernameColumn  column = "username"
@@ -42,7 +45,10 @@ var attributeColumns = [...]column{"country", "region", "state", "city", "isp", 
 func (c column) isAttribute() bool { return c == codeColumn || slices.Contains(attributeColumns[:], c) }
 
 func (c column) isField() bool {
-	return slices.Contains([]column{hostColumn, ipColumn, portColumn, schemeColumn, typeColumn, usernameColumn, passwordColumn, maxLeasesColumn, rotatingColumn}, c)
+	return slices.Contains([]column{
+		hostColumn, ipColumn, portColumn, httpPortColumn, httpsPortColumn, socksPortColumn, schemeColumn, typeColumn,
+		usernameColumn, passwordColumn, maxLeasesColumn, rotatingColumn,
+	}, c)
 }
 
 // normalize returns the letters and digits of a title in lower case.
@@ -72,8 +78,25 @@ func columnOf(title string) column {
 	case "pass", "passwd", "pwd":
 		return passwordColumn
 	default:
-		return column(name)
+		return cmp.Or(portColumnOf(name), column(name))
 	}
+}
+
+// portColumnOf returns the meaning of a normalized title such as httpport or portsocks5, or "".
+func portColumnOf(name string) column {
+	before, after, ok := strings.Cut(name, "port")
+	if !ok {
+		return ""
+	}
+	switch strings.TrimSuffix(before, "proxy") + after {
+	case "http", "httphttps":
+		return httpPortColumn
+	case "https", "ssl":
+		return httpsPortColumn
+	case "socks", "socks5":
+		return socksPortColumn
+	}
+	return ""
 }
 
 // table is the header of CSV, or the keys of a JSON object.
@@ -257,12 +280,9 @@ func (t *table) parseCells(cells []string) (fields, error) {
 	if err != nil {
 		return fields{}, err
 	}
-	host := cmp.Or(row[hostColumn], row[ipColumn])
-	f := fields{host: host, port: whole(row[portColumn])}
-	if f.port == "" || strings.Contains(host, ":") && hostRank(host) != ipAddress {
-		if f, err = parseAddress(host); err != nil {
-			return fields{}, err
-		}
+	f, err := addressIn(row)
+	if err != nil {
+		return fields{}, err
 	}
 	f.scheme = cmp.Or(f.scheme, row[schemeColumn])
 	if kind := strings.ToLower(row[typeColumn]); strings.HasPrefix(kind, "http") || strings.HasPrefix(kind, "socks") {
@@ -271,6 +291,29 @@ func (t *table) parseCells(cells []string) (fields, error) {
 	f.username, f.password = cmp.Or(row[usernameColumn], f.username), cmp.Or(row[passwordColumn], f.password)
 	f.maxLeases, f.rotating = whole(row[maxLeasesColumn]), whole(row[rotatingColumn])
 	f.attributes, f.ignored = t.attributesOf(cells), t.ignoredIn(cells)
+	return f, nil
+}
+
+var errNoPort = errors.New("has a host without a port: name its field or column port, http_port, https_port or socks5_port")
+
+// addressIn returns the host and the ports of a row. A host cell may hold a whole proxy.
+func addressIn(row map[column]string) (fields, error) {
+	host := cmp.Or(row[hostColumn], row[ipColumn])
+	f := fields{host: host, port: whole(row[portColumn])}
+	if strings.Contains(host, ":") && hostRank(host) != ipAddress {
+		return parseAddress(host)
+	}
+	if f.port != "" {
+		return f, nil
+	}
+	port := func(c column) string { return strings.TrimLeft(whole(row[c]), "0") } // 0 stands for none
+	f.ports = schemePorts{http: port(httpPortColumn), https: port(httpsPortColumn), socks: port(socksPortColumn)}
+	switch {
+	case host == "":
+		return fields{}, errForm
+	case f.ports == schemePorts{}:
+		return fields{}, errNoPort
+	}
 	return f, nil
 }
 
