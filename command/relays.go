@@ -23,6 +23,8 @@ const (
 	trustArgument   = "--ignore-certificate-errors-spki-list=$" + spkiVariable
 	trustByArgument = "launch Chromium with " + trustArgument
 	trustByImport   = "import the certificate of --gateway-inspect-cert-file into the browser"
+	// launchAdvice belongs to all advice on launching a browser: Playwright sends these calls from Node, and ignores the variables.
+	launchAdvice = "Playwright's launch also needs proxy: {server: process.env.https_proxy}, or page.request and route.fetch go direct"
 )
 
 // relays knows why traffic of a command is not inspected, and gives advice that works in a run.
@@ -62,8 +64,8 @@ func (r *relays) note(o gateway.Obstacle) {
 		r.say("warning: a browser's HTTPS to %s passes through without inspection\n"+
 			"the fleet sees no refusals there, and each connection stays on one proxy\n"+
 			"to inspect it, run with %s\nand %s\n"+
-			"or let the script take turns and report its pages: see docs/guides/browsers.md",
-			host, cmp.Or(inspectFlag(o.Target), "--gateway-inspect "+host), r.trust)
+			"or let the script take turns and report its pages: see docs/guides/browsers.md\n%s",
+			host, cmp.Or(inspectFlag(o.Target), "--gateway-inspect "+host), r.trust, launchAdvice)
 	case gateway.ObstacleHangUp:
 	}
 }
@@ -165,7 +167,7 @@ func (r *relays) finding(target string) traffic.Finding {
 	switch o := r.obstacles[target]; {
 	case o.Kind == gateway.ObstacleBrowser:
 		f.Evidence = "The client has a browser's TLS fingerprint, which inspection would change."
-		f.Remedy = "Take turns and report each page to the gateway. Or " + r.trust + ", and inspect this site."
+		f.Remedy = "Take turns and report each page to the gateway. Or " + r.trust + ", and inspect this site. " + launchAdvice + "."
 		if !r.askLogin {
 			f.Evidence += " A browser sends the session of a context only with --gateway-ask-login."
 		}
@@ -178,7 +180,7 @@ func (r *relays) finding(target string) traffic.Finding {
 		f.Evidence, f.Remedy = "--gateway-no-inspect exempts this site, so the fleet cannot detect blocks.", tunnelAdvice
 	case o.Kind != gateway.ObstacleProtocol && !hosts.Has("*."+target):
 		f.Evidence, f.Remedy = "--gateway-inspect does not include this site.", "Add this site, so that the fleet can detect blocks and rotate proxies on each request. "+
-			"If the client is a browser, also "+r.trust+"."
+			"If the client is a browser, also "+r.trust+". "+launchAdvice+"."
 		f.Flag = inspectFlag(target)
 	default:
 		f.Evidence = "It cannot be inspected: " + cmp.Or(o.Reason, "the tunnels carry no HTTPS that the gateway can answer") + "."

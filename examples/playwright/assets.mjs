@@ -21,31 +21,33 @@ export class Assets {
 
   // share lets a context use the cache, and add to it.
   share(context) {
+    const visitor = Symbol(); // entries outlive the context, and must not hold it
     // A route fails if its page has been closed.
-    return context.route(/^https?:/, (route) => this.#serve(route).catch(() => {}));
+    return context.route(/^https?:/, (route) => this.#serve(route, context, visitor).catch(() => {}));
   }
 
-  async #serve(route) {
+  async #serve(route, context, visitor) {
     const request = route.request();
     const { authorization, range } = request.headers();
     if (request.method() !== 'GET' || !types.includes(request.resourceType()) || authorization || range) return route.fallback();
     const url = request.url();
     if (this.#downloads.has(url)) await this.#downloads.get(url);
     const entry = this.#entries.get(url);
-    if (entry?.expires > Date.now() && entry.vary.every(([name, value]) => request.headers()[name] === value)) {
-      this.#put(url, entry);
+    const fits = entry?.expires > Date.now() && entry.vary.every(([name, value]) => request.headers()[name] === value);
+    if (fits && (await mayHave(entry, url, context, visitor))) {
+      if (this.#entries.get(url) === entry) this.#put(url, entry);
       return route.fulfill({ headers: entry.headers, body: entry.body });
     }
+    const kept = this.#keep(request, visitor).catch(() => {}); // a download that fails is only not shared
     if (!this.#downloads.has(url)) {
-      const kept = this.#keep(request).catch(() => {}); // a download that fails is only not shared
       const ended = Promise.race([kept, setTimeout(patience, undefined, { ref: false })]);
       this.#downloads.set(url, ended.then(() => this.#downloads.delete(url)));
     }
     return route.fallback();
   }
 
-  // keep stores the answer to a request, if the site allows any visitor to have it.
-  async #keep(request) {
+  // keep stores the answer to a request, if the site allows a shared cache to have it.
+  async #keep(request, visitor) {
     const response = await request.response();
     if (response?.status() !== 200) return;
     const [sent, headers] = await Promise.all([request.allHeaders(), response.allHeaders()]);
@@ -61,8 +63,13 @@ export class Assets {
     if (['script', 'stylesheet'].includes(request.resourceType()) && headers['content-type'] && isUtf8(body)) {
       headers['content-type'] = headers['content-type'].split(';')[0] + '; charset=utf-8'; // Chromium has converted the text
     }
-    const size = request.url().length + JSON.stringify(headers).length + body.length;
-    if (body.length > 0 && size <= this.#largest) this.#put(request.url(), { headers, body, vary, expires, size });
+    // A site may personalize an answer without saying so. It has not if two visitors with different cookies get the same bytes.
+    const cookies = sorted(sent.cookie?.split('; ') ?? []);
+    const earlier = this.#entries.get(request.url());
+    const confirmed = earlier?.body.equals(body) && (!earlier.owner || (earlier.owner.visitor !== visitor && earlier.owner.cookies !== cookies));
+    const owner = cookies && !confirmed ? { visitor, cookies } : undefined;
+    const size = request.url().length + JSON.stringify(headers).length + cookies.length + body.length;
+    if (body.length > 0 && size <= this.#largest) this.#put(request.url(), { headers, body, vary, expires, owner, size });
   }
 
   #put(url, entry) {
@@ -78,11 +85,25 @@ export class Assets {
   }
 }
 
-// lifetime returns the seconds for which a shared cache may use an answer.
+// mayHave reports whether a visitor may get an entry. One with an owner is only for that visitor, or for the same cookies.
+async function mayHave({ owner }, url, context, visitor) {
+  if (!owner || owner.visitor === visitor) return true;
+  return owner.cookies === sorted((await context.cookies(url)).map(({ name, value }) => `${name}=${value}`));
+}
+
+function sorted(cookies) {
+  return cookies.toSorted().join('; ');
+}
+
+// lifetime returns the seconds for which a shared cache may use an answer, or NaN (RFC 9111, section 4.2).
 function lifetime(headers) {
-  const directives = new Map(list(headers['cache-control']).map((directive) => directive.split('=')));
+  const directives = new Map(list(headers['cache-control'] ?? headers.pragma).map((directive) => directive.split('=')));
   if (['no-store', 'no-cache', 'private'].some((name) => directives.has(name))) return 0;
-  return (directives.get('s-maxage') ?? directives.get('max-age') ?? 0) - (headers.age ?? 0);
+  const date = Date.parse(headers.date) || Date.now();
+  let seconds = directives.get('s-maxage') ?? directives.get('max-age');
+  if ('expires' in headers) seconds ??= (Date.parse(headers.expires) - date) / 1000;
+  if (!directives.has('must-revalidate')) seconds ??= (date - Date.parse(headers['last-modified'])) / 1000 / 10; // as browsers guess it
+  return seconds - (headers.age ?? 0);
 }
 
 function list(header = '') {

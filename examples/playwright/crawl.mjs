@@ -15,8 +15,12 @@ const assets = new Assets(64 * 1024 * 1024); // bytes
 const gateway = new URL(process.env.https_proxy);
 const browser = await chromium.launch({
   executablePath: process.env.CHROMIUM, // or Playwright's own, if this is not set
-  proxy: { server: gateway.origin }, // on a desktop, Chromium ignores https_proxy
-  args: [`--ignore-certificate-errors-spki-list=${process.env.PROXYFLEET_SPKI ?? ''}`], // for the sites of --gateway-inspect
+  proxy: { server: gateway.origin }, // or page.request and route.fetch go direct, and on a desktop Chromium too
+  args: [
+    `--ignore-certificate-errors-spki-list=${process.env.PROXYFLEET_SPKI ?? ''}`, // for the sites of --gateway-inspect
+    '--webrtc-ip-handling-policy=disable_non_proxied_udp', // or a page can send UDP from this host's address
+    '--force-webrtc-ip-handling-policy=disable_non_proxied_udp', // the same for the headless shell
+  ],
 });
 
 async function newSession() {

@@ -23,6 +23,7 @@ func TestBrowserSharesAssets(t *testing.T) {
 	program, dir := world.Build(t), npmInstall(t, "../../../examples/playwright")
 	t.Run("manual", func(t *testing.T) { testAssetsOfManual(newUser(t, program, 3), dir) })
 	t.Run("rules", func(t *testing.T) { testRulesOfAssets(newUser(t, program, 3), dir) })
+	t.Run("cookies", func(t *testing.T) { testAssetsWithCookies(newUser(t, program, 3), dir) })
 }
 
 // exampleWith returns a copy of the example in which some texts are replaced, as by [strings.NewReplacer].
@@ -67,7 +68,7 @@ func testAssetsOfManual(u *user, dir string) {
 		testenv.Unavailable(u, fmt.Errorf("install the package python3-doc to run this test: %w", err))
 	}
 	site := fmt.Sprintf(`root %s; gzip on; gzip_types text/css application/javascript image/svg+xml;
-		sub_filter </head> '%s</head>'; location /_static/ { expires 1h; }`, manual, countLoaded)
+		sub_filter </head> '%s</head>';`, manual, countLoaded)
 	var paths []string
 	for name := range strings.FieldsSeq("appetite interpreter introduction controlflow datastructures modules") {
 		paths = append(paths, "/tutorial/"+name+".html")
@@ -85,7 +86,7 @@ func testAssetsOfManual(u *user, dir string) {
 
 // One worker loads three pages with the same scripts, then one that fills the small cache, and then the scripts again.
 func testRulesOfAssets(u *user, dir string) {
-	const fresh = "add_header Cache-Control max-age=600;"
+	const fresh, modified = "add_header Cache-Control max-age=600;", "add_header Last-Modified 'Mon, 01 Jan 2001 00:00:00 GMT';"
 	scripts := map[string]struct {
 		directives string
 		downloads  int
@@ -93,6 +94,11 @@ func testRulesOfAssets(u *user, dir string) {
 		"fresh":     {fresh + "add_header Vary Accept-Encoding;", 1},
 		"agent":     {fresh + "add_header Vary User-Agent;", 1},
 		"latin":     {fresh + "default_type 'text/javascript; charset=iso-8859-1'; return 200 'document.title += \"\xe9\"';", 1},
+		"modified":  {modified, 1},
+		"expires":   {"add_header Expires 'Fri, 01 Jan 2100 00:00:00 GMT';", 1},
+		"expired":   {modified + "add_header Expires 0;", 3},
+		"stale":     {modified + "add_header Cache-Control max-age=0;", 3},
+		"pragma":    {modified + "add_header Pragma no-cache;", 3},
 		"referer":   {fresh + "add_header Vary Referer;", 3},
 		"any":       {fresh + "add_header Vary *;", 3},
 		"by-cookie": {fresh + "add_header Vary Cookie;", 3},
@@ -129,5 +135,21 @@ func testRulesOfAssets(u *user, dir string) {
 	}
 	if strings.Count(strings.Join(titles, "\n")+"\n", " é\n") != 4 {
 		u.Errorf("a script in Latin-1 has set the titles %q", titles)
+	}
+}
+
+// Each page has a context of its own, and gives it a cookie. One script names that cookie, and the other is the same for all.
+func testAssetsWithCookies(u *user, dir string) {
+	const site = `default_type text/javascript; add_header Cache-Control max-age=600;
+		location = /mine { return 200 'document.title = "$cookie_id"'; } location = /same { return 200 ';'; }
+		location /p/ { default_type text/html; add_header Set-Cookie 'id=$arg_id; Path=/';
+			return 200 '<title></title><link rel="icon" href="data:,"><script src="/mine"></script><script src="/same"></script>'; }`
+	example := exampleWith(u, dir, "workers = 2", "workers = 1", "(await report.json()).paced", "true")
+	titles, _, logged := u.browse(example, site, "/p/1?id=a", "/p/2?id=a", "/p/3?id=b", "/p/4?id=c", "/p/5?id=d")
+	if want := []string{"/p/1?id=a a", "/p/2?id=a a", "/p/3?id=b b", "/p/4?id=c c", "/p/5?id=d d"}; !slices.Equal(titles, want) {
+		u.Errorf("the visitors have got %q, want %q", titles, want)
+	}
+	if got := strings.Count(logged, "/same\n"); got != 2 {
+		u.Errorf("the common script was downloaded %d times, want 2", got)
 	}
 }

@@ -37,6 +37,26 @@ with webdriver.Chrome(options=options) as driver:
         driver.get(url)
         print(driver.title if driver.current_url == url and driver.title.startswith("page") else driver.page_source)`
 
+	callingPlaywright = `import playwright from 'playwright-core';
+const chromium = { launch: (options) => playwright.chromium.launch({ executablePath: process.env.CHROMIUM, ...options }) };
+%s
+const page = await browser.newPage(), site = process.argv[2];
+page.setDefaultTimeout(90_000);
+await page.goto(site + '/page');
+await page.request.get(site + '/page.request');
+const [download] = await Promise.all([page.waitForEvent('download'), page.click('a')]);
+await download.path();
+await page.route('**/route.fetch', async (route) => route.fulfill({ response: await route.fetch() }));
+await page.goto(site + '/route.fetch');
+const candidate = await page.evaluate(() => new Promise((resolve) => {
+  const peer = new RTCPeerConnection();
+  peer.onicecandidate = (event) => resolve(event.candidate?.candidate);
+  peer.createDataChannel('');
+  peer.setLocalDescription();
+}));
+if (candidate) throw new Error('WebRTC has a socket: ' + candidate);
+await browser.close();`
+
 	reportingPuppeteer = `import puppeteer from 'puppeteer';
 %s
 const browser = await puppeteer.launch({ executablePath: process.env.CHROMIUM });
@@ -80,8 +100,8 @@ func TestBrowserGuideWithNode(t *testing.T) {
 		return path
 	}
 	for name, tool := range map[string]struct{ imports, launch string }{
-		"playwright": {"import { chromium } from 'playwright';", "chromium.launch({ args"},
-		"puppeteer":  {"import puppeteer from 'puppeteer';", "puppeteer.launch({ args"},
+		"playwright": {"import { chromium } from 'playwright';", "chromium.launch("},
+		"puppeteer":  {"import puppeteer from 'puppeteer';", "puppeteer.launch("},
 	} {
 		t.Run(name, func(t *testing.T) {
 			u := newGuideUser(t, program)
@@ -100,6 +120,29 @@ func TestBrowserGuideWithNode(t *testing.T) {
 		command := []string{"node", script(t, reportingPuppeteer, guideBlock(t, "function load("))}
 		u.checkGuidePages(u.startWhenHealthy([]string{"--gateway-ask-login"}, append(command, pages(guidePages, 1)...)...))
 	})
+}
+
+// Playwright sends some requests from Node, which cannot resolve the site. They arrive only if the guide's launch gives them the proxy.
+// WebRTC must get no socket.
+func TestBrowserGuideSendsNothingDirect(t *testing.T) {
+	u, dir := newUser(t, world.Build(t), 2), npmInstall(t, "../../../examples/playwright")
+	u.world.Sites.SetHTML(world.Host(0), func(string) string { return `<link rel="icon" href="data:,"><a href="/download" download>file</a>` })
+	u.env = append(u.env, "CHROMIUM="+u.chromium())
+	script := filepath.Join(dir, "calls.mjs")
+	testenv.Check(t, os.WriteFile(script, fmt.Appendf(nil, callingPlaywright, guideBlock(t, "chromium.launch(")), 0o600))
+	for _, flags := range [][]string{nil, {"--gateway-inspect", world.Host(0)}} {
+		before := len(u.world.Sites.Hits())
+		u.finish(u.startWhenHealthy(flags, "node", script, "https://"+world.Host(0)), 0)
+		var paths []string
+		for _, h := range u.world.Sites.Hits()[before:] {
+			if h.Host == world.Host(0) {
+				paths = append(paths, h.Path)
+			}
+		}
+		if want := []string{"/page", "/page.request", "/download", "/route.fetch"}; !slices.Equal(paths, want) {
+			t.Errorf("with the flags %q, the proxies have fetched %q, want %q", flags, paths, want)
+		}
+	}
 }
 
 // Chromium accepts any chain that contains the certificate of the hash, so the run offers a hash only for a CA that it has generated.

@@ -47,7 +47,7 @@ func testSelenium(u *user) {
 	u.env = append(u.env, "CHROMIUM="+u.chromium(), "CHROMEDRIVER="+testenv.Installed(u, "chromedriver", "chromium-driver"))
 	client := []string{testenv.Python(u, "selenium"), u.clients(), "selenium", pages(1, 1)[0]}
 	if got := u.finish(u.start(append([]string{"--"}, client...)...), 0, `--gateway-ask-login`,
-		`(?s)warning: .*--gateway-inspect '\*\.site0\.test'.*PROXYFLEET_SPKI.*SITE .*--gateway-inspect '\*\.site\d\.test'`); got != "page /0\n" {
+		`(?s)warning: .*--gateway-inspect '\*\.site0\.test'.*PROXYFLEET_SPKI.*process\.env\.https_proxy.*SITE .*--gateway-inspect '\*\.site\d\.test'`); got != "page /0\n" {
 		u.Errorf("the title is %q", got)
 	}
 	j := u.start(append([]string{"--gateway-inspect", "*.site0.test", "--"}, client...)...)
