@@ -1214,7 +1214,7 @@ components:
           description: 'what the attempt is by itself: ok, rate_limited, banned or failed. It is empty for an error of the site, and for a canceled attempt.'
           type: string
         retry:
-          description: whether to ask for another lease now, with `retryOf`. That call waits for any backoff. If it answers 409, this attempt was the last.
+          description: whether to ask for another lease now, with `retryOf`. That call waits for any backoff. If it answers 409 with `considered` 0 and no `retryAfterSeconds`, this attempt was the last. After any other 409, repeat that call.
           type: boolean
     Grant:
       description: the first of the leases that a request got, and all of them where it asked for several.

@@ -19,6 +19,19 @@ call() {
 	echo "$answer"
 }
 
+# acquire BODY prints a lease. It asks again for five minutes while the proxies are busy, but not if the server declines the retry
+# or has no proxy.
+acquire() {
+	local answer deadline=$((SECONDS + 300))
+	until answer=$(call /v1/leases "$1" 2>&1); do
+		jq -nRe --argjson left $((deadline - SECONDS)) '[inputs | fromjson? | select(.considered > 0 or .retryAfterSeconds or .starting)
+			| if .atCapacity > 0 then 0 else .retryAfterSeconds // 0 end] | any(. < $left)' <<<"$answer" >/dev/null ||
+			{ echo "$answer" >&2 && return 1; }
+		sleep 1 # the server answers immediately if a cooldown outlasts the wait
+	done
+	echo "$answer"
+}
+
 # mask URL replaces the query with its digest.
 mask() {
 	local url=${1%%#*}
@@ -28,7 +41,7 @@ mask() {
 
 id='' verdict='{"retry": true}'
 while jq -e .retry <<<"$verdict" >/dev/null; do
-	lease=$(call /v1/leases "$(jq -n --arg url "$(mask "$url")" --arg target "$target" --arg retryOf "$id" '{request: {$url}, $target, $retryOf, waitSeconds: 30}')")
+	lease=$(acquire "$(jq -n --arg url "$(mask "$url")" --arg target "$target" --arg retryOf "$id" '{request: {$url}, $target, $retryOf, waitSeconds: 30}')")
 	id=$(jq -r .leaseID <<<"$lease")
 	# The URL of the proxy holds its password, so it is in a configuration on a pipe. With socks5h the proxy resolves names.
 	# The empty --noproxy overrides no_proxy of the environment, which would let the request leave directly.

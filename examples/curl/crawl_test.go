@@ -3,9 +3,16 @@ package curl
 
 import (
 	"bytes"
+	"encoding/json"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"os/exec"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/proxyfleet/fleet/examples/internal/crawltest"
@@ -52,4 +59,38 @@ func TestDeadProxyAndBlockPagesAreRetried(t *testing.T) {
 			t.Errorf("%v: %.100q, and said: %s", err, page, said)
 		}
 	}
+}
+
+// A 409 ends the retries only if waiting cannot help.
+func TestConflicts(t *testing.T) {
+	for fields, arrives := range map[string]bool{
+		`"considered":3,"atCapacity":3,"retryAfterSeconds":900`: true,
+		`"considered":0,"atCapacity":0,"retryAfterSeconds":40`:  true,
+		`"considered":3,"atCapacity":0,"retryAfterSeconds":900`: false,
+		`"considered":0,"atCapacity":0`:                         false,
+	} {
+		fleet := refusing(t, crawltest.Obstacles(t), `{"error":"no_match","message":"none is free",`+fields+"}")
+		if _, said, err := crawl(t, fleet, "http://shop.test/"); (err == nil) != arrives || strings.Contains(said, "none is free") == arrives {
+			t.Errorf("after a 409 with %s: %v: %s", fields, err, said)
+		}
+	}
+}
+
+// refusing returns the URL of an API that answers the first retry with a 409.
+func refusing(t *testing.T, api, body string) string {
+	to, err := url.Parse(api)
+	testenv.Check(t, err)
+	var refused atomic.Bool
+	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var ask struct{ RetryOf string }
+		sent, _ := io.ReadAll(r.Body)
+		if json.Unmarshal(sent, &ask) == nil && ask.RetryOf != "" && !refused.Swap(true) {
+			http.Error(w, body, http.StatusConflict)
+			return
+		}
+		r.Body = io.NopCloser(bytes.NewReader(sent))
+		httputil.NewSingleHostReverseProxy(to).ServeHTTP(w, r)
+	}))
+	t.Cleanup(front.Close)
+	return front.URL
 }

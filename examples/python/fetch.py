@@ -7,6 +7,7 @@ It prints the status and the URL of each page. FLEET is the URL of the fleet's A
 
 import os
 import sys
+import time
 from hashlib import sha256
 from typing import Any
 
@@ -14,6 +15,7 @@ import requests  # type: ignore[import-untyped, unused-ignore]
 
 FLEET = os.environ.get("FLEET", "http://127.0.0.1:8090")
 TOKEN = {"Authorization": "Bearer " + os.environ.get("PROXYFLEET_TOKEN", "")}
+PATIENCE = 300  # seconds for which an attempt waits for a proxy
 
 
 class NoPage(Exception):
@@ -24,7 +26,7 @@ def fetch(http: requests.Session, url: str) -> requests.Response:
     """Returns the site's answer to a GET. To follow a redirect through the same proxy, fetch its location."""
     ask = {"request": {"url": mask(url), "userAgent": http.headers["User-Agent"]}, "waitSeconds": 30}
     while True:
-        lease = call(http, "/v1/leases", ask)
+        lease = acquire(http, ask)
         try:
             page = http.get(url, proxies={"all": lease["proxy"]["url"]}, allow_redirects=False, timeout=60)
             seen = {
@@ -43,15 +45,29 @@ def fetch(http: requests.Session, url: str) -> requests.Response:
         ask["retryOf"] = lease["leaseID"]
 
 
+def acquire(http: requests.Session, ask: dict[str, Any]) -> Any:
+    """Returns a lease. It asks again while the proxies are busy, but not if the server declines the retry or has no proxy."""
+    deadline = time.monotonic() + PATIENCE
+    while True:
+        answer = call(http, "/v1/leases", ask, accept=409)
+        if "leaseID" in answer:
+            return answer
+        busy = answer["considered"] or answer.get("retryAfterSeconds") or answer.get("starting")
+        wait = 0 if answer["atCapacity"] else answer.get("retryAfterSeconds", 0)  # a lease may end long before it expires
+        if not busy or time.monotonic() + wait >= deadline:
+            raise NoPage(answer["message"])
+        time.sleep(1)  # the server answers immediately if a cooldown outlasts the wait
+
+
 def mask(url: str) -> str:
     """Replaces the query of a URL with its digest."""
     address, mark, query = url.partition("#")[0].partition("?")
     return address + mark + sha256(query.encode()).hexdigest() if query else address
 
 
-def call(http: requests.Session, path: str, body: dict[str, Any]) -> Any:
+def call(http: requests.Session, path: str, body: dict[str, Any], accept: int = 200) -> Any:
     answer = http.post(FLEET + path, json=body, headers=TOKEN, timeout=45)
-    if not answer.ok:
+    if not answer.ok and answer.status_code != accept:
         raise NoPage(answer.text.strip())
     return answer.json()
 

@@ -43,7 +43,7 @@ type FinishRequest struct {
 // Finished is the judgement of an attempt.
 type Finished struct {
 	// Retry reports whether to ask for another lease now, with `retryOf`. That call waits for any backoff. If it answers
-	// 409, this attempt was the last.
+	// 409 with `considered` 0 and no `retryAfterSeconds`, this attempt was the last. After any other 409, repeat that call.
 	Retry bool `json:"retry"`
 	// Result is what the attempt is by itself: ok, rate_limited, banned or failed. It is empty for an error of the site, and for
 	// a canceled attempt.
