@@ -13,8 +13,8 @@ import (
 	"github.com/proxyfleet/fleet/proxy"
 )
 
-// writeTimeout bounds a write, because all others wait for it.
-const writeTimeout = 10 * time.Second
+// timeout bounds a transaction, because all writes wait for it.
+const timeout = 10 * time.Second
 
 const schema = `CREATE TABLE IF NOT EXISTS proxies (
 	fleet text, namespace text, name text, record json NOT NULL,
@@ -23,15 +23,29 @@ const schema = `CREATE TABLE IF NOT EXISTS proxies (
 // Open loads the records of a fleet into a store that writes each change to db. Only one process at a time may open a fleet: a
 // store does not see the writes of another, and its garbage collection would delete their instances.
 func Open(ctx context.Context, db *sql.DB, fleet string, secrets proxy.Secrets) (*proxy.Memory, error) {
-	if _, err := db.ExecContext(ctx, schema); err != nil {
+	j := journal{db, fleet}
+	if err := j.transact(ctx, createTable); err != nil {
 		return nil, fmt.Errorf("creating the table: %w", err)
 	}
-	j := journal{db, fleet}
-	records, err := j.load(ctx)
+	var records []proxy.Record
+	err := j.transact(ctx, func(ctx context.Context, tx *sql.Tx) (err error) {
+		records, err = j.load(ctx, tx)
+		return err
+	})
 	if err != nil { // never start with some of the records
 		return nil, fmt.Errorf("loading the records: %w", err)
 	}
 	return proxy.NewMemory(proxy.MemoryConfig{Fleet: fleet, Secrets: secrets, Journal: j, Records: records}), nil
+}
+
+// createTable looks first, because IF NOT EXISTS needs the right to create a table even if it exists.
+func createTable(ctx context.Context, tx *sql.Tx) error {
+	var exists bool
+	if err := tx.QueryRowContext(ctx, `SELECT to_regclass('proxies') IS NOT NULL`).Scan(&exists); err != nil || exists {
+		return err
+	}
+	_, err := tx.ExecContext(ctx, schema)
+	return err
 }
 
 type journal struct {
@@ -39,8 +53,8 @@ type journal struct {
 	fleet string
 }
 
-func (j journal) load(ctx context.Context) (records []proxy.Record, err error) {
-	rows, err := j.db.QueryContext(ctx, `SELECT record FROM proxies WHERE fleet = $1`, j.fleet)
+func (j journal) load(ctx context.Context, tx *sql.Tx) (records []proxy.Record, err error) {
+	rows, err := tx.QueryContext(ctx, `SELECT record FROM proxies WHERE fleet = $1`, j.fleet)
 	if err != nil {
 		return nil, err
 	}
@@ -75,8 +89,39 @@ func (j journal) Remove(k proxy.Key) error {
 }
 
 func (j journal) exec(query string, args ...any) error {
-	ctx, cancel := context.WithTimeout(context.Background(), writeTimeout)
+	return j.transact(context.Background(), func(ctx context.Context, tx *sql.Tx) error {
+		_, err := tx.ExecContext(ctx, query, args...)
+		return err
+	})
+}
+
+// transact runs work in a transaction, and abandons that at the timeout: on a silent connection, lib/pq ignores the context and
+// returns only when TCP gives up. An abandoned statement may still arrive, but is not committed, so it cannot undo a later write.
+func (j journal) transact(ctx context.Context, work func(context.Context, *sql.Tx) error) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	_, err := j.db.ExecContext(ctx, query, args...)
-	return err
+	done := make(chan error, 1)
+	go func() { done <- j.run(ctx, work) }()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return fmt.Errorf("PostgreSQL has not answered: %w", ctx.Err())
+	}
+}
+
+func (j journal) run(ctx context.Context, work func(context.Context, *sql.Tx) error) error {
+	tx, err := j.db.BeginTx(ctx, nil)
+	if err != nil {
+		return err
+	}
+	defer tx.Rollback() //nolint:errcheck // after Commit it does nothing
+	// The server must release the locks of an abandoned transaction by itself.
+	if _, err := tx.ExecContext(ctx, fmt.Sprint("SET LOCAL idle_in_transaction_session_timeout = ", timeout.Milliseconds())); err != nil {
+		return err
+	}
+	if err := work(ctx, tx); err != nil {
+		return err
+	}
+	return tx.Commit()
 }

@@ -1,23 +1,29 @@
 package postgres_test
 
 import (
+	"bytes"
+	"context"
 	"database/sql"
+	"errors"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"syscall"
 	"testing"
+	"time"
 
-	_ "github.com/lib/pq"
+	"github.com/lib/pq"
 
 	"github.com/proxyfleet/fleet/examples/postgres"
 	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
+	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/proxy/storetest"
 )
 
 func TestConformance(t *testing.T) {
-	db := startServer(t)
+	db, _ := startServer(t)
 	execute := func(t testing.TB, query string) {
 		_, err := db.ExecContext(t.Context(), query)
 		testenv.Check(t, err)
@@ -50,8 +56,79 @@ func TestConformance(t *testing.T) {
 	})
 }
 
+func create(ctx context.Context, store *proxy.Memory, name string) error {
+	spec := proxy.Spec{Mode: proxy.External, Endpoint: &proxy.Endpoint{Scheme: proxy.HTTP, Host: "192.0.2.1", Port: 80}}
+	_, err := store.Put(ctx, proxy.Key{Namespace: "default", Name: name}, proxy.Declaration{Spec: spec}, "test")
+	return err
+}
+
+func TestUserWithoutTheRightToCreate(t *testing.T) {
+	admin, dsn := startServer(t)
+	_, err := postgres.Open(t.Context(), admin, "crawl", nil)
+	testenv.Check(t, err)
+	_, err = admin.ExecContext(t.Context(), `REVOKE CREATE ON SCHEMA public FROM PUBLIC;
+		CREATE ROLE crawler LOGIN; GRANT SELECT, INSERT, UPDATE, DELETE ON proxies TO crawler`)
+	testenv.Check(t, err)
+	db, err := sql.Open("postgres", dsn+" user=crawler")
+	testenv.Check(t, err)
+	defer db.Close()
+	store, err := postgres.Open(t.Context(), db, "crawl", nil)
+	testenv.Check(t, err)
+	testenv.Check(t, create(t.Context(), store, "one"))
+}
+
+// stalling is a dialer whose connections hold a statement with the word "late" back until resume is closed.
+type stalling struct{ resume chan struct{} }
+
+func (s stalling) Dial(network, address string) (net.Conn, error) {
+	conn, err := net.Dial(network, address)
+	return stalledConn{conn, s}, err
+}
+
+func (s stalling) DialTimeout(network, address string, _ time.Duration) (net.Conn, error) {
+	return s.Dial(network, address)
+}
+
+type stalledConn struct {
+	net.Conn
+	stalling
+}
+
+func (c stalledConn) Write(p []byte) (int, error) {
+	if bytes.Contains(p, []byte("late")) {
+		<-c.resume
+	}
+	return c.Conn.Write(p)
+}
+
+// A write on a silent connection fails, the next one works, and the failed one has no effect when it arrives after all.
+func TestSilentConnection(t *testing.T) {
+	admin, dsn := startServer(t)
+	connector, err := pq.NewConnector(dsn)
+	testenv.Check(t, err)
+	network := stalling{make(chan struct{})}
+	connector.Dialer(network)
+	db := sql.OpenDB(connector)
+	defer db.Close()
+	store, err := postgres.Open(t.Context(), db, "crawl", nil)
+	testenv.Check(t, err)
+
+	rescue := time.AfterFunc(poll.Patience, func() { close(network.resume) })
+	if err := create(t.Context(), store, "late"); !rescue.Stop() || !errors.Is(err, context.DeadlineExceeded) {
+		t.Fatalf("the write has not timed out: %v", err)
+	}
+	testenv.Check(t, create(t.Context(), store, "next"))
+	close(network.resume)
+	poll.Until(t, "the late write ends", func() bool { return db.Stats().InUse == 0 })
+	var names string
+	testenv.Check(t, admin.QueryRowContext(t.Context(), "SELECT string_agg(name, ' ') FROM proxies").Scan(&names))
+	if names != "next" {
+		t.Errorf("the table has %q", names)
+	}
+}
+
 // startServer runs PostgreSQL on a Unix socket until the test ends.
-func startServer(t *testing.T) *sql.DB {
+func startServer(t *testing.T) (_ *sql.DB, dsn string) {
 	testenv.Long(t)
 	dir, err := os.MkdirTemp("", "postgres") //nolint:usetesting // another user must reach it, and a socket's path must be short
 	testenv.Check(t, err)
@@ -78,9 +155,10 @@ func startServer(t *testing.T) *sql.DB {
 	testenv.Check(t, server.Start())
 	t.Cleanup(func() { _ = server.Wait() }) // its error is that of the context
 
-	db, err := sql.Open("postgres", "user=test dbname=postgres sslmode=disable port=5432 host="+dir)
+	dsn = "user=test dbname=postgres sslmode=disable port=5432 host=" + dir
+	db, err := sql.Open("postgres", dsn)
 	testenv.Check(t, err)
 	t.Cleanup(func() { testenv.Check(t, db.Close()) })
 	poll.Until(t, "PostgreSQL accepts connections", func() bool { return db.PingContext(t.Context()) == nil })
-	return db
+	return db, dsn
 }
