@@ -7,7 +7,6 @@ import (
 	"net/http/httptest"
 	"net/url"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -205,36 +204,6 @@ func TestPageOfATargetShowsOnlyItsOwnHistory(t *testing.T) {
 	})
 }
 
-func TestBannedProxiesLeadTheWorst(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newCrawling(t, 8)
-		c.count(7, "shop.test", traffic.Counts{Requests: 1000, Successes: 1000})
-		c.ban(7, "shop.test")
-		worst := func() (got []string) {
-			_, section, _ := strings.Cut(c.page("/").Body.String(), `id="worst"`)
-			section, _, _ = strings.Cut(section, "</section>")
-			for _, link := range regexp.MustCompile(`href="./proxies/([^"]*)"`).FindAllStringSubmatch(section, -1) {
-				got = append(got, link[1])
-			}
-			return got
-		}
-		for _, wait := range []time.Duration{0, 9 * time.Minute} {
-			time.Sleep(wait)
-			for i := range 6 {
-				c.count(i, "shop.test", traffic.Counts{Requests: 100, Successes: 99})
-			}
-			c.count(6, "shop.test", traffic.Counts{Requests: 100, Successes: 50})
-			if got, want := worst(), []string{c.keys[7], c.keys[6]}; !slices.Equal(got, want) {
-				t.Errorf("after %v: got %q, want %q", wait, got, want)
-			}
-		}
-		for i := range 6 {
-			c.ban(i, "shop.test")
-		}
-		c.says("/", "and 2 more in proxyfleet get cooldowns")
-	})
-}
-
 func TestACooldownHasOneLength(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCrawling(t, 2)
@@ -368,7 +337,7 @@ func TestCrawlInABrowser(t *testing.T) {
 		t.Cleanup(server.Close)
 		b.open(server.URL)
 		b.looksWell(fmt.Sprint("crawl-", proxies))
-		b.holds(`['.chart', '#targets', '#worst'].every((s) => document.querySelector(s).getBoundingClientRect().bottom < innerHeight)`)
+		b.holds(`['.chart', '#targets'].every((s) => document.querySelector(s).getBoundingClientRect().bottom < innerHeight)`)
 		for _, width := range []int{820, 1250} {
 			b.view(width, 1400, "light")
 			b.screenshot(fmt.Sprint("crawl-", proxies, "-", width))
@@ -391,7 +360,7 @@ func TestLongTargetNameShiftsNothing(t *testing.T) {
 	t.Cleanup(server.Close)
 	b.open(server.URL)
 	b.looksWell("long-target")
-	b.holds(`document.querySelector('#targets').offsetTop === document.querySelector('#worst').offsetTop`)
+	b.holds(`document.documentElement.scrollWidth <= document.documentElement.clientWidth`)
 	b.holds(`document.querySelector('.target').offsetHeight < 30`)
 }
 

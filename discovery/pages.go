@@ -3,11 +3,9 @@ package discovery
 import (
 	"context"
 	"fmt"
-	"maps"
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/proxyfleet/fleet/discovery/internal/page"
 	"github.com/proxyfleet/fleet/discovery/internal/wire"
@@ -77,9 +75,6 @@ func (a *api) gatherFleet(ctx context.Context) (*page.Fleet, error) {
 	if store, ok := lease.As[targetStore](a.Leases); ok {
 		f.Paces = store.Paces()
 	}
-	if store, ok := lease.As[partStore](a.Leases); ok {
-		f.Cooling = bansOf(store)
-	}
 	if a.Pools != nil {
 		f.Pools, _ = a.Pools(ctx) // a cluster without the CRD has none
 	}
@@ -99,36 +94,6 @@ func briefViewOf(store coolingStore) func(key string) (lease.View, int) {
 		}
 		return lease.View{Cooldowns: []lease.Cooldown{{Target: target, Until: until}}}, count - 1
 	}
-}
-
-// bansOf returns cooldowns that include the longest ban of each proxy, sorted by key and target.
-func bansOf(store partStore) []lease.CooldownInfo {
-	local, ok := store.(history.Store)
-	if !ok || local.History().Cooling == nil {
-		return store.ListCooldowns(lease.CooldownFilter{})
-	}
-	longest := map[string]*lease.CooldownInfo{}
-	var c *lease.CooldownInfo // the cooldowns of a proxy mostly come in a row
-	local.History().Cooling(func(key, target, outcome string, _, until time.Time) {
-		if lease.Outcome(outcome) != lease.Banned {
-			return
-		}
-		if c == nil || c.Key != key {
-			c = longest[key]
-		}
-		if c == nil {
-			c = &lease.CooldownInfo{Key: key, Outcome: lease.Banned}
-			longest[key] = c
-		}
-		if order := until.Compare(c.Until); order > 0 || order == 0 && target < c.Target {
-			c.Target, c.Until = target, until
-		}
-	})
-	bans := make([]lease.CooldownInfo, 0, len(longest))
-	for _, key := range slices.Sorted(maps.Keys(longest)) {
-		bans = append(bans, *longest[key])
-	}
-	return bans
 }
 
 // partStore is a lease store that shows the limits of one target, as [lease.Memory] does.

@@ -190,7 +190,7 @@ groups:
           severity: warning
         annotations:
           summary: "The gateway of {{ $labels.instance }} loses more than a fifth of its requests"
-          description: "The status page names the targets and the worst proxies."
+          description: "The status page names the targets, and the proxies in trouble."
 
       - alert: GatewayClientsWait
         expr: rate(proxyfleet_gateway_wait_seconds_sum[5m]) / rate(proxyfleet_gateway_wait_seconds_count[5m]) > 10

@@ -352,7 +352,7 @@ tests:
           - exp_labels: {job: proxyfleet, instance: a, severity: warning}
             exp_annotations:
               summary: 'The gateway of a loses more than a fifth of its requests'
-              description: 'The status page names the targets and the worst proxies.'
+              description: 'The status page names the targets, and the proxies in trouble.'
   - name: 'GatewayClientsWait: one of two gateways'
     interval: 1m
     input_series:

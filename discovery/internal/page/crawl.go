@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	crawlRows = 6  // of targets and of the worst proxies, so that they fit the first screen
+	crawlRows = 6  // of targets, so that they fit the first screen
 	maxName   = 64 // characters of a target
 )
 
@@ -23,11 +23,9 @@ const (
 type crawl struct {
 	Figures     []figure
 	Chart       *chart // nil if the last hour had no requests
-	Window      string // of the two tables
+	Window      string // of the table
 	Targets     []crawlTarget
 	MoreTargets int
-	Worst       []worstProxy
-	MoreBanned  int
 }
 
 type crawlTarget struct {
@@ -50,7 +48,6 @@ func (f *Fleet) crawl() (c crawl) {
 	c.Window = window(time.Since(s.RecentSince))
 	c.Targets = firstN(targets, crawlRows)
 	c.MoreTargets = max(0, len(targets)-crawlRows)
-	c.Worst, c.MoreBanned = f.worstProxies()
 	return c
 }
 

@@ -71,8 +71,6 @@ type Fleet struct {
 	// View returns the cooldowns of a proxy. It may omit all but the longest, and counts the omitted ones whose window lasts.
 	View      func(key string) (view lease.View, omitted int)
 	Cooldowns func() int
-	// Cooling has at least the longest ban of each proxy.
-	Cooling []lease.CooldownInfo
 	Targets func() []lease.TargetStats
 	Paces   []lease.LearnedPace
 	// Traffic may be nil.
