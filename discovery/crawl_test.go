@@ -394,7 +394,7 @@ func TestListedProxiesAreShownByTheirAddress(t *testing.T) {
 		p.Annotations, p.Spec.Endpoint = map[string]string{proxy.ListedAnnotation: "true"}, &proxy.Endpoint{Host: "gate.test", Port: 8001 + int32(i)}
 	}
 	c.ban(0, "shop.test")
-	c.says("/", "Requests gate.test:8001 Banned by shop.test", "gate.test:8002 Ready")
+	c.says("/", "Why gate.test:8001 Cooldown", "gate.test:8002 Ready")
 	c.says("/proxies/"+c.keys[0], "default / gate.test:8001", "Name "+strings.TrimPrefix(c.keys[0], "default/"))
 }
 
