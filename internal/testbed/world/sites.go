@@ -35,6 +35,8 @@ type Limit struct {
 	RetryAfter string
 	// BanAfter, if set, is the number of 429s after which an address gets only 403.
 	BanAfter int
+	// Stalled makes an address earn nothing until its first 429, so that a crawl meets the limit at any speed.
+	Stalled bool
 }
 
 // Hit is a request that a site has answered.
@@ -49,6 +51,7 @@ type visitor struct{ host, exit string }
 // standing is what a site remembers of an address.
 type standing struct {
 	count    mocknet.Count
+	pages    int
 	refusals int
 	banned   bool
 	manner   Manner
@@ -181,6 +184,12 @@ func (s *Sites) visit(v visitor, path string) (int, Limit) {
 // admit returns the standing of an address after a request, and the status of the answer.
 func (l Limit) admit(s standing, now time.Time) (standing, int) {
 	bucket := mocknet.Every(l.Interval, max(l.Burst, 1), mocknet.Bucket)
+	if l.Stalled && s.refusals == 0 && !s.banned {
+		s.count = mocknet.Count{}
+		for range s.pages {
+			bucket.Take(&s.count, now)
+		}
+	}
 	switch {
 	case s.banned:
 		return s, http.StatusForbidden
@@ -189,5 +198,6 @@ func (l Limit) admit(s standing, now time.Time) (standing, int) {
 		s.banned = l.BanAfter > 0 && s.refusals >= l.BanAfter
 		return s, http.StatusTooManyRequests
 	}
+	s.pages++
 	return s, http.StatusOK
 }

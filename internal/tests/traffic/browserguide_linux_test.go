@@ -3,7 +3,6 @@ package traffic
 import (
 	"fmt"
 	"net/http"
-	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -11,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/proxyfleet/fleet/internal/network/authority"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
@@ -64,8 +64,8 @@ for (const url of process.argv.slice(2)) console.log(await load(browser, url));
 await browser.close();`
 )
 
-// guidePages is more than two addresses get.
-const guidePages = 8
+// guidePages is more than all addresses together get without a refusal.
+const guidePages = 12
 
 // guideBlock returns the first block of code in the guide that contains some text.
 func guideBlock(t testing.TB, text string) string {
@@ -160,20 +160,12 @@ func TestHashIsOnlyForAGeneratedCA(t *testing.T) {
 	}
 }
 
-// newGuideUser returns a user of a site that gives each address three pages. One proxy has had them already, so most crawls
-// meet a refusal.
+// newGuideUser returns a user with three proxies, whose site gives each address three pages and then six a minute.
 func newGuideUser(t *testing.T, program world.Program) *user {
-	u := newUser(t, program, 5)
+	u := newUser(t, program, 3)
+	u.patience = 10 * time.Minute
 	u.world.Sites.SetHTML(world.Host(0), func(path string) string { return "<title>page " + path + `</title><link rel="icon" href="data:,">` })
-	u.world.Sites.Limit(world.Host(0), threePages())
-	spent, err := url.Parse(u.proxies[0].URL)
-	testenv.Check(t, err)
-	spent.User = url.UserPassword("ann", "sesame")
-	client := &http.Client{Transport: &http.Transport{Proxy: http.ProxyURL(spent), DisableKeepAlives: true}}
-	for range threePages().Burst {
-		_, err := world.Get(t.Context(), client, "http://"+world.Host(0)+"/")
-		testenv.Check(t, err)
-	}
+	u.world.Sites.Limit(world.Host(0), world.Limit{Interval: 10 * time.Second, Burst: 3, Stalled: true})
 	return u
 }
 
@@ -188,8 +180,12 @@ func (u *user) crawlInspected(command ...string) {
 
 func (u *user) checkGuidePages(j *job) (output string) {
 	output = u.finish(j, 0, fmt.Sprintf(`\n%s +%d `, world.Host(0), guidePages))
-	if got := strings.Count(output, "page /"); got != guidePages || strings.Contains(j.stderr.String(), "warning") {
+	said := strings.Replace(j.stderr.String(), "warning: no request has reached", "", 1) // a browser may be slow to start
+	if got := strings.Count(output, "page /"); got != guidePages || strings.Contains(said, "warning") {
 		u.Errorf("%d of %d pages have arrived, or the run has warned:\n%s%s", got, guidePages, output, &j.stderr)
+	}
+	if !slices.ContainsFunc(u.world.Sites.Hits(), func(h world.Hit) bool { return h.Status == http.StatusTooManyRequests }) {
+		u.Error("the crawl has met no refusal")
 	}
 	return output
 }
