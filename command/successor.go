@@ -18,6 +18,10 @@ import (
 // A leader that cannot reach the API server learns of its successor from a notice, which the successor sends to its API. The notice
 // has the successor's credential as a replica. It is also signed with the server's tokens, for a predecessor that was cut off before
 // it learned that replica's key. It holds no token, because another pod may have the address by then.
+//
+// If the API has any authentication, the notice must be signed with a key that a replica has published in the Lease, or with a token of
+// --token-file or PROXYFLEET_TOKEN. Clients' tokens do not count. A valid notice gets 204, and any other is answered like an unknown
+// path. Once it grants leases, a successor repeats the notice at least every 15 seconds until a server answers at the old address.
 const (
 	noticePath      = "/replica/successor"
 	addressHeader   = "Proxyfleet-Successor"

@@ -60,7 +60,7 @@ type Spec struct {
 	// Rotating marks a vendor's endpoint that uses a different address for each request. Bans start no cooldown for it, and placeholders
 	// such as "{id}" and "{country}" in its login are filled in for each lease. External only. Defaults to false.
 	Rotating bool `json:"rotating,omitempty"`
-	// Fallback marks a proxy that serves a target only while all ordinary proxies are refused by it or unhealthy. A pool with it
+	// Fallback marks a proxy that serves a target only while all regular proxies are refused by it or unhealthy. A pool with it
 	// cannot follow demand. Defaults to false.
 	Fallback bool `json:"fallback,omitempty"`
 	// Attributes are what selectors match: at most 64, with keys of 1 to 63 characters and values of at most 256.

@@ -1,5 +1,5 @@
 # The paths are written by hand. "make generate" writes the schemas from the Go types, and the routes of api.md from both.
-# There, a route with x-brief has no tables of fields.
+# There, a route with x-brief has no tables of fields, and the tables leave out the fields in x-omit.
 openapi: 3.0.3
 info:
   title: proxyfleet
@@ -19,6 +19,8 @@ paths:
       operationId: acquireLease
       summary: Acquire a lease
       x-role: lease
+      x-omit: [history, spread, staySeconds, fallback, hasFallback, follows, client, pacing, probingMillis, proxy.constantExit, proxy.port,
+        proxy.tls, overRate, excluded, failure, stalled]
       description: |
         All fields are optional. Name the `target`, so that a ban by one site does not keep the proxy from all others. `target`, `requestID`
         and `session` have at most 256 bytes.
@@ -47,6 +49,7 @@ paths:
       operationId: listLeases
       summary: List leases
       x-role: read
+      x-brief: true
       description: |
         Lists the open leases of one page of proxies. A page ends early after the proxy with which it reaches 10,000 leases.
       parameters:
@@ -162,6 +165,7 @@ paths:
       operationId: reportResult
       summary: Report a result
       x-role: lease
+      x-omit: [detected, tookMillis, confirmed, quota, cause]
       description: |
         Tells the fleet how the site treated the proxy. A lease takes reports until one cooldown window after its end. Repeated reports do
         not extend a cooldown. A report on a deleted proxy affects only its exit.
@@ -202,6 +206,7 @@ paths:
       operationId: markIdle
       summary: Mark leases as idle
       x-role: lease
+      x-brief: true
       description: |
         A [pool](../operating/pools.md) does not grow or stay awake for leases that carry no request. Unknown IDs are ignored.
       requestBody:
@@ -219,6 +224,7 @@ paths:
       operationId: listSigns
       summary: Block-page matchers
       x-role: lease
+      x-brief: true
       description: |
         Returns the block-page matchers of each [rule](documents.md#rules). A rule without matchers is listed too, because it takes precedence over
         a rule for a suffix. Gateways and `leasehttp` ask every 2 seconds while they have requests, and keep the last answer while the server is unreachable.
@@ -235,6 +241,7 @@ paths:
       operationId: listCooldowns
       summary: Cooldowns
       x-role: read
+      x-brief: true
       parameters:
         - $ref: "#/components/parameters/ofProxy"
         - $ref: "#/components/parameters/ofTarget"
@@ -249,6 +256,7 @@ paths:
       operationId: clearCooldowns
       summary: Clear cooldowns
       x-role: admin
+      x-brief: true
       description: |
         Without parameters it ends all cooldowns.
       parameters:
@@ -267,6 +275,7 @@ paths:
       operationId: getTraffic
       summary: Traffic
       x-role: read
+      x-brief: true
       responses:
         "200":
           description: The counts of requests and bytes of the whole fleet.
@@ -302,6 +311,7 @@ paths:
       operationId: listTargets
       summary: Targets
       x-role: read
+      x-brief: true
       responses:
         "200":
           description: Each rule, each learned pace and each recent target.
@@ -315,6 +325,7 @@ paths:
       operationId: listProxies
       summary: List proxies
       x-role: read
+      x-brief: true
       description: |
         Lists proxies by namespace and name. Changes between two pages neither repeat nor skip other proxies. With `healthy` or attributes among
         more than 1,000 proxies, later pages repeat the `count` of the first.
@@ -339,6 +350,7 @@ paths:
       operationId: getProxy
       summary: Show a proxy
       x-role: read
+      x-brief: true
       parameters:
         - $ref: "#/components/parameters/namespace"
         - $ref: "#/components/parameters/name"
@@ -376,6 +388,7 @@ paths:
       operationId: retryProxy
       summary: Retry
       x-role: admin
+      x-brief: true
       description: |
         Ends the backoff, for example after you have fixed a permission.
       parameters:
@@ -395,11 +408,12 @@ paths:
       operationId: drainProxy
       summary: Drain
       x-role: admin
+      x-brief: true
       description: |
         Closes a proxy to new leases without cutting off its clients. Until `drainEnd`, renewals succeed and have `draining`. A client should then
         take another lease for new requests, as the gateway does. Later renewals get `proxy_gone`.
 
-        Holders learn of a drain when they renew, so the timeout should exceed a third of their TTL.
+        Holders learn of a drain when they renew, so `timeoutSeconds` (default 1800) should exceed a third of their TTL.
       parameters:
         - $ref: "#/components/parameters/namespace"
         - $ref: "#/components/parameters/name"
@@ -420,6 +434,7 @@ paths:
       operationId: undrainProxy
       summary: End a drain
       x-role: admin
+      x-brief: true
       parameters:
         - $ref: "#/components/parameters/namespace"
         - $ref: "#/components/parameters/name"
@@ -437,6 +452,7 @@ paths:
       operationId: skipCleanup
       summary: Skip cleanup
       x-role: admin
+      x-brief: true
       description: |
         Lets the fleet forget a deleted proxy **without deleting its instance**, which you must then remove yourself. It may precede the deletion.
       parameters:
@@ -498,6 +514,7 @@ paths:
       operationId: listWarnings
       summary: Warnings
       x-role: read
+      x-brief: true
       responses:
         "200":
           description: The warnings. A replica adds the leader's to its own.
@@ -509,15 +526,15 @@ paths:
   /v1/gc/plan:
     get:
       operationId: planSweep
-      summary: Plan a sweep
+      summary: Plan garbage collection
       x-role: read
       x-brief: true
       description: |
-        A sweep is one run of [garbage collection](../operating/garbage-collection.md). The plan changes nothing. It lists all instances of all
+        A dry run of [garbage collection](../operating/garbage-collection.md). It lists all instances of all
         providers, which may take minutes.
       responses:
         "200":
-          description: What a sweep would do now.
+          description: What a run would do now.
           content:
             application/json:
               schema: {$ref: "#/components/schemas/SweepPlan"}
@@ -526,11 +543,11 @@ paths:
   /v1/gc/sweep:
     post:
       operationId: sweep
-      summary: Sweep
+      summary: Collect garbage
       x-role: admin
       x-brief: true
       description: |
-        Sweeps run one at a time. A sweep stops at its time limit, on shutdown, or when the client disconnects. The log lists its deletions, and
+        Runs do not overlap. A run stops at its time limit, on shutdown, or when the client disconnects. The log lists its deletions, and
         the next one continues.
       responses:
         "200":
@@ -546,7 +563,7 @@ paths:
       summary: Lift the deletion limit
       x-role: admin
       description: |
-        Applies to the next sweep. Read the plan first. If you get no answer, check `allowed` in the plan instead of repeating the request.
+        Applies to the next run. Read the plan first. If you get no answer, check `allowed` in the plan instead of repeating the request.
       requestBody:
         required: true
         content:
@@ -715,12 +732,12 @@ components:
           description: false if nothing limits the target. The call then returns immediately.
           type: boolean
     AllowRequest:
-      description: lifts the deletion limit of a provider for one sweep.
+      description: lifts the deletion limit of a provider for one run of garbage collection.
       type: object
       required: [provider, max]
       properties:
         max:
-          description: how many instances the sweep may delete, at least 1. Required.
+          description: how many instances the run may delete, at least 1. Required.
           type: integer
         provider:
           description: the name of the provider. Required.
@@ -982,7 +999,7 @@ components:
           description: whether all connections are known to have the same exit, so that reusing one hides no rotation.
           type: boolean
         host:
-          description: has no brackets around an IPv6 address.
+          description: the name or IP address, without brackets.
           type: string
         maxConnections:
           description: how many connections a client may keep open to the proxy, idle ones included, if that is limited.
@@ -1432,7 +1449,7 @@ components:
           items:
             type: string
         fallback:
-          description: asks for a fallback proxy, because the site has refused ordinary ones. Send it only after a lease with `hasFallback`, and report ok if the page arrives.
+          description: asks for a fallback proxy, because the site has refused the regular ones. Send it only after a lease with `hasFallback`, and report ok if the page arrives.
           type: boolean
         follows:
           description: the ID of an earlier lease, also a released one, whose proxy and exit are wanted again, as for a redirect. The request waits for the pace of that proxy, and gets another after any other obstacle. It has no effect with a session that has a proxy, or with an ID that the server has forgotten. Since 0.5.0.
@@ -2113,7 +2130,7 @@ components:
           description: defaults to the lease's target. If neither has one, a cooldown applies to all targets.
           type: string
         tookMillis:
-          description: the time to the response headers, up to a day. With ok, it puts much slower proxies last for leases with `spread`, and spares probes. With unreachable and `detected`, it stands for the Cause overloaded, so that no fallback proxy takes over. Since 0.4.0.
+          description: the time to the response headers, up to a day. With ok, it puts much slower proxies last for leases with `spread`, and spares probes. With unreachable and `detected`, it means the same as `cause` overloaded, so that no fallback proxy takes over. Since 0.4.0.
           type: integer
           format: int64
     Request:
@@ -2242,7 +2259,7 @@ components:
         keep:
           type: integer
     SweepPlan:
-      description: what a sweep would do, or did.
+      description: what a run of garbage collection would do, or did.
       type: object
       required: [at, providers]
       properties:

@@ -9,6 +9,8 @@ import (
 
 const (
 	sharedHeading = "Shared flags"
+	// gatewayHeading is the group of the flags of run that have the prefix "gateway-".
+	gatewayHeading = "Gateway"
 	// sharedBy is the number of commands from which a flag is described under sharedHeading.
 	sharedBy = 5
 )
@@ -66,12 +68,20 @@ func flagTable(flags []option, heading string, described map[option]string) stri
 	for _, o := range flags {
 		if where, ok := described[o]; ok {
 			earlier.add(where, code(o.name))
+		} else if _, ok := described[o.inRun()]; ok {
+			earlier.add(gatewayHeading, code(o.name))
 		} else if o.name != "--help" {
 			described[o] = heading
 			rows = append(rows, []string{code(o.syntax), markdown(o.text)})
 		}
 	}
-	return table(rows, "flag", "meaning") + earlier.text("Flags")
+	return table(rows, "flag", "meaning") + earlier.text("Also takes")
+}
+
+// inRun returns a flag of the command gateway as the command run spells it.
+func (o option) inRun() option {
+	name := "--gateway-" + strings.TrimPrefix(o.name, "--")
+	return option{name, strings.Replace(o.syntax, o.name, name, 1), o.text}
 }
 
 var indented = regexp.MustCompile(`(?m)^  `)

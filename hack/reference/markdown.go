@@ -50,26 +50,15 @@ func markdown(text string) string {
 
 func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
 
-// repeats collects names that other sections describe.
-type repeats struct {
-	headings []string
-	names    map[string][]string
-}
+// repeats collects links to the sections that describe some names.
+type repeats []string
 
-func (r *repeats) add(heading, name string) {
-	if r.names == nil {
-		r.names = map[string][]string{}
-	}
-	if r.names[heading] == nil {
-		r.headings = append(r.headings, heading)
-	}
-	r.names[heading] = append(r.names[heading], name)
-}
+func (r *repeats) add(heading, name string) { *r = append(*r, link(name, heading)) }
 
-// text returns a paragraph for each of those sections.
-func (r *repeats) text(noun string) (text string) {
-	for _, heading := range r.headings {
-		text += noun + " described under " + link(heading, heading) + ": " + strings.Join(r.names[heading], ", ") + ".\n\n"
+// text returns a paragraph with those links, or nothing.
+func (r *repeats) text(noun string) string {
+	if len(*r) == 0 {
+		return ""
 	}
-	return text
+	return noun + ": " + strings.Join(*r, ", ") + ".\n\n"
 }

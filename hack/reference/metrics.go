@@ -68,7 +68,7 @@ func sample(registry *prometheus.Registry) error {
 	}))
 }
 
-// alerts returns the table of all alerts.
+// alerts returns the table of all alerts. It leaves out their advice, which comes with each notification.
 func alerts() (string, error) {
 	text, err := os.ReadFile("deploy/observability/alerts.yaml")
 	if err != nil {
@@ -86,14 +86,15 @@ func alerts() (string, error) {
 	var rows [][]string
 	for _, group := range file.Groups {
 		for _, r := range group.Rules {
-			meaning := withoutTemplates(r.Annotations["summary"] + ". " + r.Annotations["description"])
-			rows = append(rows, []string{code(r.Alert), r.Labels["severity"], r.For, markdown(meaning)})
+			meaning := withoutTemplates(r.Annotations["summary"] + ". " + threshold.FindString(r.Annotations["description"]))
+			rows = append(rows, []string{code(r.Alert), r.Labels["severity"], r.For, markdown(strings.TrimSpace(meaning))})
 		}
 	}
 	return table(rows, "alert", "severity", "after", "meaning"), err
 }
 
 var (
+	threshold    = regexp.MustCompile(`^The threshold is \S+`)
 	optionalPart = regexp.MustCompile(`\{\{ with .*?\{\{ end \}\}`)
 	variable     = regexp.MustCompile(`\{\{ \$(?:labels\.)?(\w+).*?\}\}`)
 )

@@ -12,6 +12,8 @@ type page struct {
 	source  *source
 	// heading is that of the current section.
 	heading string
+	// omitted are the fields that the tables of the current route leave out.
+	omitted []string
 	// places says where the fields of each object are described, so that they appear once.
 	places map[*schema]place
 }

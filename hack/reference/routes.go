@@ -19,7 +19,9 @@ type operation struct {
 	Summary, Description string
 	Role                 string `yaml:"x-role"`
 	// Brief leaves the fields of the route's bodies to the description.
-	Brief      bool `yaml:"x-brief"`
+	Brief bool `yaml:"x-brief"`
+	// Omit names the fields that are left to the description, although the route has tables.
+	Omit       []string `yaml:"x-omit"`
 	Parameters []parameter
 	Request    body `yaml:"requestBody"`
 	Responses  map[string]body
@@ -74,7 +76,7 @@ func (p *page) routes() (string, error) {
 	var sections strings.Builder
 	described := map[parameter]string{}
 	for _, op := range all {
-		p.heading = op.Summary
+		p.heading, p.omitted = op.Summary, op.Omit
 		index = append(index, []string{link(op.Summary, op.Summary), code(op.route), op.Role})
 		sections.WriteString("### " + op.Summary + "\n\n" + code(op.route) + "\n\n")
 		if op.Description != "" {
@@ -102,7 +104,7 @@ func (p *page) parameters(op operation, described map[parameter]string) string {
 			rows = append(rows, []string{code(param.Name), oneLine(param.Description)})
 		}
 	}
-	return table(rows, "parameter", "meaning") + earlier.text("Parameters")
+	return table(rows, "parameter", "meaning") + earlier.text("Also takes")
 }
 
 // body returns an introduction, and the fields of a JSON body or a link to them. It is empty if there is no body and no answer.

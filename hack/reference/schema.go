@@ -1,6 +1,9 @@
 package main
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // schema describes the JSON of a Go type.
 type schema struct {
@@ -84,7 +87,8 @@ func (p *page) fields(s *schema) string {
 }
 
 func (p *page) rows(s *schema, prefix string) (rows [][]string) {
-	for _, group := range groups(s.fields) {
+	shown := slices.DeleteFunc(slices.Clone(s.fields), func(f field) bool { return slices.Contains(p.omitted, prefix+f.name) })
+	for _, group := range groups(shown) {
 		var names []string
 		for _, f := range group {
 			names = append(names, code(prefix+f.name)+f.schema.suffix())

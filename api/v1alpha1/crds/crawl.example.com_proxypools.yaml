@@ -300,7 +300,7 @@ spec:
                       rule: '!has(self.tls) || self.scheme == ''https'''
                   fallback:
                     description: |-
-                      Fallback marks a proxy that serves a target only while all ordinary proxies are refused by it or unhealthy. A pool with it
+                      Fallback marks a proxy that serves a target only while all regular proxies are refused by it or unhealthy. A pool with it
                       cannot follow demand. Defaults to false.
                     type: boolean
                   healthCheck:

@@ -2,7 +2,7 @@ package wire
 
 import "time"
 
-// SweepPlan is what a sweep would do, or did.
+// SweepPlan is what a run of garbage collection would do, or did.
 type SweepPlan struct {
 	// At is when the instances were listed.
 	At        time.Time       `json:"at"`
@@ -69,10 +69,10 @@ const (
 	Hold   = "hold"
 )
 
-// AllowRequest lifts the deletion limit of a provider for one sweep.
+// AllowRequest lifts the deletion limit of a provider for one run of garbage collection.
 type AllowRequest struct {
 	// Provider is the name of the provider. Required.
 	Provider string `json:"provider"`
-	// Max is how many instances the sweep may delete, at least 1. Required.
+	// Max is how many instances the run may delete, at least 1. Required.
 	Max int `json:"max"`
 }

@@ -113,7 +113,7 @@ type LeaseRequest struct {
 	// StaySeconds makes a session wait for its proxy instead of moving. It waits while the proxy is at capacity, and for the cooldown
 	// of a detected rate limit that ends within this time. It may exceed WaitSeconds. Defaults to 0. Since 0.4.0.
 	StaySeconds int64 `json:"staySeconds,omitempty"`
-	// Fallback asks for a fallback proxy, because the site has refused ordinary ones. Send it only after a lease with `hasFallback`,
+	// Fallback asks for a fallback proxy, because the site has refused the regular ones. Send it only after a lease with `hasFallback`,
 	// and report ok if the page arrives.
 	Fallback bool `json:"fallback,omitempty"`
 	// Follows is the ID of an earlier lease, also a released one, whose proxy and exit are wanted again, as for a redirect. The
@@ -197,7 +197,7 @@ type Endpoint struct {
 	// Username and Password are the same credentials, decoded, for clients such as Playwright. They are empty if the proxy needs none.
 	Username string `json:"username"`
 	Password string `json:"password"`
-	// Host has no brackets around an IPv6 address.
+	// Host is the name or IP address, without brackets.
 	Host string `json:"host"`
 	// Port is the TCP port.
 	Port int `json:"port"`
@@ -268,7 +268,7 @@ type ReportRequest struct {
 	// unreachable then counts as rate_limited, unless the pace is fixed. Since 0.3.0.
 	Detected bool `json:"detected,omitempty"`
 	// TookMillis is the time to the response headers, up to a day. With ok, it puts much slower proxies last for leases with
-	// `spread`, and spares probes. With unreachable and Detected, it stands for the Cause overloaded, so that no fallback
+	// `spread`, and spares probes. With unreachable and Detected, it means the same as `cause` overloaded, so that no fallback
 	// proxy takes over. Since 0.4.0.
 	TookMillis int64 `json:"tookMillis,omitempty"`
 	// Confirmed marks a detected refusal that the client has shown to be neither chance nor due to its URL. Such a client holds back
