@@ -19,8 +19,8 @@ paths:
       operationId: acquireLease
       summary: Acquire a lease
       x-role: lease
-      x-omit: [history, spread, staySeconds, fallback, hasFallback, follows, client, pacing, probingMillis, proxy.constantExit, proxy.port,
-        proxy.tls, overRate, excluded, failure, stalled]
+      x-omit: [history, spread, staySeconds, fallback, hasFallback, follows, client, pacing, probingMillis, proxy.constantExit,
+        country, eligible, closed, closedReason, quotaResetSeconds, overRate, excluded, failure, stalled]
       description: |
         All fields are optional. Name the `target`, so that a ban by one site does not keep the proxy from all others. `target`, `requestID`
         and `session` have at most 256 bytes.
@@ -111,6 +111,7 @@ paths:
       operationId: admitRequest
       summary: Admit a request
       x-role: lease
+      x-brief: true
       description: |
         Waits until the [interval and rate](documents.md#rules) of the target allow one more request. If a lease has `paced`, call this before
         each request on it but the first.

@@ -13,6 +13,8 @@ const (
 	gatewayHeading = "Gateway"
 	// sharedBy is the number of commands from which a flag is described under sharedHeading.
 	sharedBy = 5
+	// maxParagraphs is the length above which a help text is a guide, of which the manual has its own.
+	maxParagraphs = 6
 )
 
 // commands returns a table of the commands of a program, and a section for each. A flag is described once.
@@ -46,7 +48,7 @@ func sharedFlags(all []command) []option {
 
 func (c command) section(described map[option]string) string {
 	var text strings.Builder
-	text.WriteString("## " + c.name + "\n\n" + paragraphs(c.usage) + paragraphs(c.text))
+	text.WriteString("## " + c.name + "\n\n" + paragraphs(c.usage) + paragraphs(c.abstract()))
 	groups := c.groups
 	if len(groups) <= 2 { // its own flags and the inherited ones
 		groups = []flagGroup{{flags: c.flags()}}
@@ -59,6 +61,15 @@ func (c command) section(described map[option]string) string {
 		text.WriteString(flags)
 	}
 	return text.String()
+}
+
+// abstract returns the help text, or only its first paragraph if it is long.
+func (c command) abstract() string {
+	all := strings.Split(c.text, "\n\n")
+	if len(all) <= maxParagraphs {
+		return c.text
+	}
+	return all[0] + " For an overview, see " + code(c.name+" --help") + "."
 }
 
 // flagTable describes the flags that no earlier section has, and names the others.

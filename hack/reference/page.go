@@ -14,12 +14,14 @@ type page struct {
 	heading string
 	// omitted are the fields that the tables of the current route leave out.
 	omitted []string
+	// described has the heading under which each row of a region of fields has first appeared.
+	described map[[2]string]string
 	// places says where the fields of each object are described, so that they appear once.
 	places map[*schema]place
 }
 
 func newPage(program string) *page {
-	return &page{program: program, source: newSource(), places: map[*schema]place{}}
+	return &page{program: program, source: newSource(), places: map[*schema]place{}, described: map[[2]string]string{}}
 }
 
 // region is a generated part of a file.
@@ -84,7 +86,7 @@ func (p *page) content(r region) (text string, err error) {
 	case "commands":
 		text, err = commands(p.program)
 	case "fields":
-		text = p.fields(p.source.named(r.argument))
+		text = p.newFields(p.source.named(r.argument))
 	case "errors":
 		text = p.errorCodes()
 	case "routes":

@@ -80,10 +80,29 @@ func (pl place) from(heading string) string {
 
 // fields returns the table of an object, with the fields of the objects in it.
 func (p *page) fields(s *schema) string {
+	return table(p.allRows(s), "field", "meaning")
+}
+
+// newFields is like fields, but only names the top-level fields that an earlier section describes in the same words.
+func (p *page) newFields(s *schema) string {
+	var rows [][]string
+	var earlier repeats
+	for _, row := range p.allRows(s) {
+		if heading, ok := p.described[[2]string(row)]; ok && !strings.Contains(row[0], ".") {
+			earlier.add(heading, row[0])
+			continue
+		}
+		p.described[[2]string(row)] = p.heading
+		rows = append(rows, row)
+	}
+	return table(rows, "field", "meaning") + earlier.text("Also takes")
+}
+
+func (p *page) allRows(s *schema) [][]string {
 	for _, embedded := range s.embedded {
 		p.places[embedded] = place{heading: p.heading}
 	}
-	return table(p.rows(s, ""), "field", "meaning")
+	return p.rows(s, "")
 }
 
 func (p *page) rows(s *schema, prefix string) (rows [][]string) {
