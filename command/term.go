@@ -9,6 +9,21 @@ import (
 	"github.com/proxyfleet/fleet/internal/pause"
 )
 
+// Only changes need a term. When one ends and no successor is known, the replica calls Service.Pause, and goes on starting, probing and
+// leasing. With Valkey it also calls Log.Offer, so that a successor can take the log. It resumes the service if it is elected again with
+// no leader in between, and stops it when the Lease or a notice names a successor. If pausing or stopping takes longer than
+// --shutdown-timeout, the process exits.
+//
+// Each term begins with Store.CatchUp, and the service stays paused until that has listed all objects again.
+//
+// During an outage of the API server:
+//
+//   - A leader keeps its term while requests take under 5 seconds. One that is elected just before the outage finishes its start, and
+//     then serves without a term.
+//   - Providers go on with their own cleanup, such as deleting boot disks and seed images that no machine uses.
+//   - Afterwards the last leader has 2 seconds to renew its Lease before another replica may take it. If it does, it keeps all leases,
+//     sessions and cooldowns.
+
 const (
 	// pruneTimeout bounds the removal of outdated check results.
 	pruneTimeout = 30 * time.Second

@@ -32,10 +32,31 @@
 //
 // A member of a pool, or an entry of a source, names its owner in an owner reference and in the annotation crawl.example.com/declared.
 // The store restores either from the other when it writes the status of the owner. To take a proxy from its owner, remove both.
+// Until the store has restored the references, deleting a restored pool leaves its members. After "kubectl delete --cascade=orphan", a
+// new pool or source of the same name adopts the proxies. Meanwhile, entries lack the credentials from their list.
 //
 // # Labels
 //
 // The store copies attributes to labels, and lists them in the annotation crawl.example.com/attribute-labels. It skips attributes that
 // are not valid labels, or lie under kubernetes.io, k8s.io or crawl.example.com. It does not change a label that was there before, or
 // whose value a user has changed. The finalizer crawl.example.com/instance says that an instance may exist.
+//
+// # Claims
+//
+// A Managed proxy or pool that no fleet claims within 5 seconds shows UnknownProvider. After the name is corrected, another fleet may
+// briefly show that again. A claim stays when the provider changes. If two fleets have a provider of the same name, the first claims the
+// proxy, and owns the ProviderHealth object.
+//
+// # Conditions
+//
+// An object that is not stalled is Reconciling while it is not Ready, and in these cases:
+//
+//   - A Proxy serves despite a pending edit, a missing Secret or a failing provider.
+//   - A member of a pool does not have the current template, or lacks a Secret.
+//   - A source lacks a Secret, or has an entry without the current template.
+//
+// Members of any template count for the Ready of a pool, but only those of the current one for Stalled.
+//
+// An edit that corrects a pool ends Stalled, and its members get their 15 minutes again. After an edit of only the Secret with a list,
+// the conditions of the source follow about a second later, so Helm may still see the earlier ones.
 package controller

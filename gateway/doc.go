@@ -58,4 +58,32 @@
 // Many clients reject a CA by hanging up before their first request, so the gateway takes that as a rejection. It does not if the
 // client uses another connection to the host, if the handshake has taken over 2 seconds, or if the client is a browser. It tells
 // clients apart by the name of their token, their address and their cipher suites.
+//
+// # What inspection changes
+//
+// Method, URL, header values and body arrive unchanged. These things differ:
+//
+//   - The TLS handshake, and the settings and priorities of HTTP/2, are Go's.
+//   - Headers are sorted in HTTP/1.1, and in arbitrary order in HTTP/2.
+//   - Host, Content-Length, Transfer-Encoding, Trailer, Connection, Upgrade and Expect are spelled as here. Other names keep their
+//     spelling in HTTP/1.1.
+//   - At a site without HTTP/2, the header names of an HTTP/2 client are canonical, or lowercase if they contain "_". A client of
+//     HTTP/1.1 keeps its own.
+//   - Hop-by-hop headers are dropped, except "TE: trailers" and a WebSocket upgrade. A request with Expect gets "Connection: close".
+//   - A client of HTTP/1.0 gets HTTP/1.1 to the site. So does a client of HTTP/2 at a site without working HTTP/2.
+//   - Connections are shared between requests, and spread over the proxies. A refused request may arrive again through another proxy.
+//   - Response headers have canonical spelling. Proxy-Status and Proxyfleet-Lease are added.
+//
+// # When inspection fails
+//
+// The gateway then uses passthrough for that client and host. If the site closes or ignores the handshake or first request through
+// several proxies, one to three requests end with 502, 504 or the client's timeout. Passthrough lasts 30 s, provided that the site
+// answers the client's own tunnels, and a day if inspection then fails again. If the site asks for a certificate that the client has, the
+// request gets 502, and passthrough lasts a day. In these cases it lasts 5 minutes:
+//
+//   - The client does not trust the CA, or pins a certificate, and reports an error.
+//   - The site requires a certificate that the client lacks, TLS 1.1, or a cipher that Go lacks, such as DHE: 502.
+//   - A TLS error follows the handshake, or the response is malformed: 502 or a truncated body.
+//   - The site uses NTLM, Negotiate or gRPC: the client gets the site's response.
+//   - The request is invalid HTTP, or the server speaks first: 400 or no response.
 package gateway

@@ -15,6 +15,19 @@ import (
 	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
 
+// The files of this package, by the question that they answer:
+//
+//   - What are the contracts? store.go, policy.go, log.go
+//   - Which proxies exist, and which work? member.go, failures.go, stale.go, closure.go
+//   - Which proxy does a request get? acquire.go, rule.go, fallback.go, direct.go, owners.go, internal/index
+//   - Which proxy does a session keep? session.go, sessiontable.go, vendor.go
+//   - Who waits, and in which order? wait.go, waitqueue.go, rounds.go
+//   - What follows from a report? report.go, then cooldown.go for bans and throttle.go with internal/pace for the pace
+//   - When does a lease end? renew.go, expiry.go
+//   - What survives a restart? logbuffer.go, restore.go
+//   - What do operators and pools see? view.go, query.go, demand.go
+//   - How is a table added? See touched.go.
+
 // Memory is a [Store] within this process. With a [Log], leases and cooldowns survive the process.
 //
 // It has goroutines only for callbacks, and timers only while a request waits or a probe that one has asked for is due. Each method

@@ -8,6 +8,13 @@ import (
 	"github.com/proxyfleet/fleet/lease/internal/index"
 )
 
+// An owner is what the manual calls a team: the name of a token. A name that a caller gives itself is no owner, and leases and cooldowns
+// from before a restart have none. An owner that is alone may use all leases. A reserve matches the recent selectors of its owner, but
+// may be on a proxy that its site has banned.
+//
+// The clients of a separate gateway are owners if the gateway has the token of --lease-token-file, or an unnamed admin token and clients
+// that the server knows too. They count as one owner if the gateway's own token has a name.
+
 const (
 	// ownerMemory is how long an owner counts after its last request.
 	ownerMemory = 10 * time.Minute

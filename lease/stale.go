@@ -9,6 +9,13 @@ import (
 	"github.com/proxyfleet/fleet/lease/internal/index"
 )
 
+// A healthy listed proxy becomes stale after 30 s without a probe or page. Regular proxies never do during a busy crawl, which is ten
+// leases per proxy in 30 s.
+//
+// In the gateway and leasehttp, a request starts beside the probe of a stale proxy. If the probe fails or is late, the request moves if
+// none of it was sent, or if it may be hedged. Otherwise it runs on. These wait for the probe instead: a lease that a client holds
+// itself, a retry, a sticky session, a request for a country, and a request without retries.
+
 // A stale proxy keeps its place in the order, so that a slow crawl rotates like a fast one. A request that is about to get one has it
 // probed, and waits for that unless it is movable. Other requests pass it over meanwhile. If that probe is late, many proxies may have died together: then all stale
 // ones are probed.

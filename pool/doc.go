@@ -34,6 +34,9 @@
 //     the documents takes away count towards the deletion limit of edits.
 //   - A member that never becomes Ready stops further replacements in a full pool. MaxAge replaces it after at least 15 minutes,
 //     unless it waits for capacity or is the first of its template.
+//   - A member that a mutating webhook alters is not replaced for that. The pool names the fields in its Ready condition, and keeps what
+//     it declared in the annotation crawl.example.com/altered. The member stays altered after the webhook is removed, until that
+//     annotation is deleted.
 //   - A deleted pool stays until its members are gone.
 //
 // # Bans

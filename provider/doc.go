@@ -3,7 +3,37 @@
 //
 // A [Provider] creates, finds and deletes instances under names that are known in advance, and marks each with its fleet and proxy.
 // The fleet can therefore read everything about an instance back from the provider. The [Class] of an [Error] decides what the fleet
-// does next; docs/providers/writing.md lists that for each method. Package providertest is the conformance suite.
+// does next. Package providertest is the conformance suite, and docs/providers/writing.md is the guide.
+//
+// # What the fleet does with each result
+//
+// If Plan fails, nothing is created, and a running instance stays in service.
+//
+// Create is idempotent: it creates the instance or returns the existing one.
+//
+//   - An instance with the requested hash: the fleet polls Get until it is Running, then probes it.
+//   - An instance with another hash: the fleet deletes that incarnation, waits until it is gone, and creates another.
+//   - An instance without an incarnation: the fleet shows its message as progress, and calls Create again after 5 s.
+//   - An error: the fleet assumes that an instance may exist or appear later, and keeps the ID until Get proves otherwise.
+//   - An error with NotCreated: the fleet may discard the ID even if Get also fails. Set this only if the backend has explicitly rejected
+//     the request.
+//
+// Get returns the state of an instance.
+//
+//   - Provisioning or Terminating: the fleet polls every 5 s.
+//   - Running: the fleet records the host and port, probes them, and polls every minute.
+//   - Stopped: the fleet deletes the incarnation and creates another.
+//   - NotFound before Settle: the fleet keeps the ID, and may retry Create.
+//   - NotFound after Settle: the fleet starts a new attempt, or removes the record of a deleted proxy.
+//   - An error with CreateFailed: the fleet treats it as NotFound, and backs off according to its class.
+//   - Any other error: the instance keeps its status and its leases.
+//
+// Delete starts a deletion. The fleet then polls Get until it returns NotFound. It retries errors indefinitely.
+//
+// List returns every instance with the ownership labels of the fleet, for garbage collection. Instances without Created are never
+// collected.
+//
+// A panic counts as a transient error.
 //
 // # Clouds without unique names
 //

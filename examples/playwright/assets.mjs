@@ -1,5 +1,9 @@
 // A cache of scripts, styles, fonts and images that browser contexts share. A proxy login turns Playwright's own cache off.
 // The browser still makes each download itself, so sites see its TLS fingerprint.
+//
+// It keeps answers with status 200 for the lifetime in max-age or Expires, or else for a tenth of the time since Last-Modified. It honors
+// Vary, and skips answers that set a cookie or are private, no-cache or no-store. An asset that was requested with cookies is shared only
+// after a context with other cookies has received the same bytes.
 import { isUtf8 } from 'node:buffer';
 import { setTimeout } from 'node:timers/promises';
 

@@ -4,6 +4,18 @@
 // function, turns the resulting [Facts] about one target into findings. Pages, logs and commands only show its result.
 //
 // A wrong finding does more harm than none. Each one therefore says only what its evidence shows, and names what is still unknown.
+//
+// A rate limit is only reported if slowing down has reduced refusals, or the site states a quota. Where refused addresses are served
+// again, only a refusal that lasts twice as long counts as a ban. When a site refuses a list of one to three proxies, the finding also
+// asks whether they rotate.
+//
+// Some findings have further rules:
+//
+//   - block_status ignores 401, 404 and 410.
+//   - login_bound_to_address needs a 401, a 403 or a redirect to a login at another address, or a site that has had only signed links and
+//     has denied them all.
+//   - unreachable keeps a proxy that has never had an answer from the site, because its vendor may be the cause.
+//   - uncompressed_text does not change the state of its target.
 package diagnosis
 
 import (

@@ -9,6 +9,9 @@
 // was confirmed. A damaged file is an error and is never treated as empty, because its leases may be in use.
 //
 // Register every proxy with the store's Set before the first request, because the store treats unknown proxies as deleted.
+//
+// A server accepts a report for one cooldown window after the end of its lease. After a restart, that holds for the latest 32,768 leases
+// that were persisted. Under load, writes are batched, which delays a call by up to 10 ms.
 package boltlog
 
 import (

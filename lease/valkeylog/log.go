@@ -16,6 +16,9 @@
 // The client is valkey-go, which supports Sentinel and clusters without further dependencies.
 //
 // Register every proxy with the store's Set before the first request, because the store treats unknown proxies as deleted.
+//
+// A process takes over an unowned log once it has been connected to the primary for one term, or immediately after a graceful shutdown.
+// If the database stays full, the holder deletes expired records to make room.
 package valkeylog
 
 import (

@@ -15,6 +15,19 @@
 //   - TCP Fast Open by sendto, io_uring, and the sockets of 32-bit programs fail.
 //   - A signal may interrupt connect or getpeername, and Python then reports a broken pipe. That matters under a profiler.
 //   - A process that forbids tracing, such as ssh-agent, or has changed its user cannot connect, unless the run has CAP_SYS_PTRACE.
+//   - A connection to a public address, including the host's own, opens immediately. An unreachable site appears as an error of the
+//     gateway or as a closed connection.
+//   - The connection of a client with a public proxy of its own is closed, with a warning. A run prints at most ten such warnings.
+//   - In Docker without --cap-add SYS_PTRACE, a socket loses the options that were set before connect. One that is in epoll by then, as
+//     with nginx, fails with a warning.
+//   - The command does not start with a kernel.yama.ptrace_scope of 3, or of 2 without CAP_SYS_PTRACE, or inside another run with
+//     --catch-direct.
+//
+// # Reported, but not verified
+//
+//   - Under WSL2 with mirrored networking, the command does not start. Set networkingMode=nat in .wslconfig.
+//   - Snaps, such as Ubuntu's Chromium and Firefox, fail to start. Use another build, such as Playwright's.
+//   - On GKE, Services use a public range by default. Add --direct 34.118.224.0/20.
 package catch
 
 import (

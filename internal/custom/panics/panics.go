@@ -1,4 +1,6 @@
 // Package panics turns a panic in a part that a user has written into an error, so that it does not end the process.
+//
+// Package guarded applies it to providers and stores, and the files named guard.go apply it to the other parts.
 package panics
 
 import (

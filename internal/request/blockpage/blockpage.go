@@ -1,4 +1,8 @@
 // Package blockpage recognises the pages that sites send in place of the one that was asked for.
+//
+// A harmless-looking answer, such as "No results" or a redirect to a consent page, is suspected if some addresses keep getting it while
+// others get pages. In a long list that takes a little more than one round of the rotation, and at least 8 addresses that are a tenth of
+// the list. Up to 64 of them are then used last for that site.
 package blockpage
 
 import (

@@ -51,4 +51,20 @@
 //	the lock of the history → that of a store in this process
 //
 // The store is called with no lock of this package held but streamedBody.mu.
+//
+// # Where to make a change
+//
+//	retries                      next.go
+//	hedged requests              hedge.go and race.go
+//	calls of the store           search in package leasing
+//	fallback proxies             fallbacks in package leasing
+//	connection reuse             upstream.Pool, which applies upstream.Reuse
+//	silent proxies               watchdog in package upstream
+//	a new kind of refusal        classify.DefaultVerdict, which classify.Rules applies
+//	what the store is told       reportOf in package judge
+//	whose fault a refusal is     package blame
+//	what clients and server say  package history/protocol
+//
+// Smaller packages serve these: keeper renews and releases leases, room evicts idle sessions and tunnels, meter counts requests and
+// bytes, blockpage and quota read responses, and spans traces.
 package route

@@ -16,6 +16,18 @@ import (
 //   - A late request goes through a second proxy. The history suggests the time, from the usual answers of the site.
 //   - A silent request gets one more copy, on a new connection and far later, if its pooled connection may be dead or its proxy shows no
 //     sign of life. The copy may use the same proxy.
+//
+// A request gets one copy at most. The first page wins, and a copy that is refused is retried like any attempt. The times are:
+//
+//   - After 25 s without a byte from the proxy on any connection, the proxy is checked once, with a new tunnel to the same host. If that
+//     has no answer after 2 s, the check also asks for proxyfleet.invalid, which needs no site. Any answer or byte shows that the proxy
+//     is alive.
+//   - After 30 s on a reused connection, a GET or HEAD gets a copy, because the connection may have died while it was idle. A sticky
+//     session keeps its proxy. There is no such copy if the site has taken 30 s for an answer in the last 15 minutes.
+//   - After 35 s without a sign of life from the proxy, a GET or HEAD gets a copy, and the first attempt runs on. Any other request, that
+//     of a sticky session, and a response that has begun end instead.
+//   - After 60 s, a redirect or an error such as 404 in answer to the copy is passed on. After 202, 409, 410, 423, 425, 429 or any 5xx
+//     the wait goes on, because the first request may be the cause.
 
 // minCopyAfter is the time without an answer after which a request of a patient router gets a copy, even with a query or a cookie. A
 // pooled connection is then more likely dead than its page slow.

@@ -12,7 +12,7 @@ type promise struct {
 	named, leaves bool          // the faulty proxy
 }
 
-// promise returns the full promise, less what the cell cannot keep. Each exception is a row in docs/design/reliability.md.
+// promise returns the full promise, less what the cell cannot keep. The package comment explains each exception.
 func (c cell) promise() promise {
 	lasting := c.extent != nowAndThen
 	p := promise{within: attempts*timeout + 5*time.Second, named: lasting, leaves: lasting}
