@@ -23,6 +23,7 @@
 //   - A refusal is cleared once its URL has been served, and confirmed once it is blamed on its address and reported.
 //   - An address is proven while its last answer is a page (proven.go).
 //   - A hold keeps back the requests of a site or a caller, and lets single ones pass to find the cause.
+//   - A 429 is believed first: its URL waits once before it is blamed (belief.go).
 //   - A bar keeps one URL or one caller from one proxy for a time.
 //
 // The comment of a rule says which behavior of sites it serves, and names a test that fails without it, if one is known. A "crawl" there is

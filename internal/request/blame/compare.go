@@ -80,20 +80,10 @@ func (s *site) servesMostSince(first *refusal) bool {
 	return pages > max(maxPages/4, 2*len(refused))
 }
 
-// isAmongLimited reports whether a URL is refused again while others get 429 and are then served. A limit that is not
-// confirmed yet would use up its retries. TestFirstPagesWaitForTheirLimit of internal/tests/yield fails without it.
-func (s *site) isAmongLimited(r *refusal) bool {
-	if !r.believed || !r.repeated || s.badURLs {
-		return false
-	}
-	first := slices.IndexFunc(s.refusals, func(own *refusal) bool { return own.url == r.url && !own.cleared })
-	return first >= 0 && slices.ContainsFunc(s.refusals[first:], func(other *refusal) bool { return other.believed && other.cleared })
-}
-
 // isOverrun reports whether the site has long given an answer to more attempts than chance explains, and no pace was tried yet. The refusals of a
 // limit on concurrent requests are too even to form a cluster. TestSteadyRefusalsGetOneSlowdown fails without it.
 func (s *site) isOverrun(answer classify.Kind) bool {
-	return s.confirmed == 0 && s.forgotten > 0 && !s.standing.bans() && s.totals.share(answer, answer == classify.Limited && s.limitedURL != 0) > overrunShare
+	return s.confirmed == 0 && s.forgotten > 0 && !s.standing.bans() && s.totals.share(answer, answer == classify.Limited && s.belief.refuted) > overrunShare
 }
 
 // hasDoubled reports whether the share of refusals at a pace is twice the lowest since the last confirmation. A pace that shortens may raise it

@@ -1,7 +1,6 @@
 package blame
 
 import (
-	"slices"
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/request/classify"
@@ -14,8 +13,6 @@ const (
 	testShare = 8
 	// maxRetries is how often the client may ask again without waiting, for a URL whose refusal it has got in a test.
 	maxRetries = 5
-	// believedAfter is how many 429s of one URL in a row begin a hold. The default leaves one more attempt.
-	believedAfter = 3
 	// maxSearches is how many untried addresses test a hold after its pause.
 	maxSearches = 8
 	// confirmedSeries is how many confirmed refusals in a row begin a hold.
@@ -37,9 +34,9 @@ type hold struct {
 	asked    time.Time // until when the site has asked the caller to wait
 	cause    cause
 	searches int  // the tests through untried addresses that may still follow its pause
-	narrow   bool // it keeps back only the URLs that got 429, because the site may serve others
-	paused   bool // it has given those a pause
 	crowding bool // waiting requests have taken the workers of other sites
+	// afterPause marks the hold of a few URLs that a pause has not helped. It goes on only if the site refuses its root too.
+	afterPause bool
 
 	undecided time.Time // until when a canary request or a pause is finding the cause
 	// tested is from when new URLs test the hold, or zero if a canary request has confirmed it. Its refusals may be those of a run of bad URLs,
@@ -50,15 +47,6 @@ type hold struct {
 // isTested reports whether a hold, which may be nil, needs new URLs.
 func (h *hold) isTested(now time.Time) bool {
 	return h != nil && !h.tested.IsZero() && !now.Before(h.tested)
-}
-
-// pauseLimited gives the URLs that got 429 a pause, and lets all others pass.
-func (h *hold) pauseLimited(now time.Time) Verdict {
-	h.narrow = true
-	h.paused = true
-	h.next = now.Add(minPause)
-	h.undecided = h.next
-	return Verdict{Held: true}
 }
 
 // covers reports whether a hold, which may be nil, keeps back the requests for a host.
@@ -106,14 +94,6 @@ func (h *subject) dropAbandoned(host digest, now time.Time) {
 		h.hold = nil
 	}
 }
-
-// keeps reports whether the hold keeps back a URL. h may be nil.
-func (h *subject) keeps(url digest) bool {
-	return h != nil && (!h.hold.narrow || slices.ContainsFunc(h.suspected(), func(r *refusal) bool { return r.url == url && r.believed }))
-}
-
-// isHeld reports whether it has a hold, other than one for a single URL that has not had its pause.
-func (h *subject) isHeld() bool { return h.hold != nil && (!h.hold.narrow || h.hold.paused) }
 
 // suspected returns the refusals of a hold.
 func (h *subject) suspected() []*refusal { return h.since(h.hold.first-1, ofSite) }

@@ -12,32 +12,29 @@ import (
 // Visit.
 
 // beginHoldIfDue begins a hold if refusals are too many for chance, before their URLs are cleared. A site that is down or blocks everything
-// would otherwise use up the attempts of all requests. TestOutage fails without it.
-func (v *Visit) beginHoldIfDue(now time.Time) {
+// would otherwise use up the attempts of all requests. TestOutage fails without it. refuted is the result of site.refutes.
+func (v *Visit) beginHoldIfDue(refuted bool, now time.Time) {
 	s, c := v.site, v.who
 	if c.hold != nil && c.hold.since < s.reopened {
 		c.hold = nil
 	}
 	s.dropAbandoned(v.host, now)
 	c.dropAbandoned(v.host, now)
-	if s.isHeld() || c.isHeld() {
+	if s.hold != nil || c.hold != nil {
 		return
 	}
 	refusals := v.suspicious()
-	narrow := len(refusals) == 0
-	if narrow && s.hold == nil && c.hold == nil {
-		refusals = v.believedSeries()
+	afterPause := len(refusals) == 0 && refuted && s.outlastsPause()
+	if afterPause {
+		refusals = s.series(ofSite)
 	}
 	if len(refusals) == 0 {
 		return
 	}
 	first := refusals[0]
-	if !narrow {
-		s.standing.beginHold(first.number[ofSite])
-		s.hold, c.hold = nil, nil
-	}
+	s.standing.beginHold(first.number[ofSite])
 	age := min(now.Sub(first.at), checkTime) // a cluster may reach far back, with pages in between
-	h := &hold{host: first.host, first: first.number[ofSite], since: s.attempts, began: now.Add(-age), started: now, next: now.Add(firstHold), narrow: narrow}
+	h := &hold{host: first.host, first: first.number[ofSite], since: s.attempts, began: now.Add(-age), started: now, next: now.Add(firstHold), afterPause: afterPause}
 	if slices.ContainsFunc(refusals, func(r *refusal) bool { return r.host != first.host }) {
 		h.host = 0
 	}
@@ -65,15 +62,6 @@ func (v *Visit) suspicious() []*refusal {
 		return cluster
 	}
 	return nil
-}
-
-// believedSeries returns the 429s of the visit's URL since the site's last page, if they are enough for a hold.
-func (v *Visit) believedSeries() []*refusal {
-	own := slices.DeleteFunc(slices.Clone(v.site.series(ofSite)), func(r *refusal) bool { return r.url != v.url || !r.believed })
-	if len(own) < believedAfter {
-		return nil
-	}
-	return own
 }
 
 // holding returns the subject whose hold keeps back a visit, and its level. The subject is nil if there is none.
@@ -112,8 +100,6 @@ func (v *Visit) returnTurn(a Answer, now time.Time) {
 func (v *Visit) notePassed(h *subject, l level, a Answer, now time.Time) Verdict {
 	switch c := &v.site.canary; {
 	case now.Before(h.hold.undecided), v.needsOtherAddress(h.hold, a, now):
-	case h.hold.narrow && !h.hold.paused: // one URL and a canary request that is refused by chance must not pass for an outage
-		return v.blameURLs(h, check{}, a, now)
 	case h.hold.cause == causeUnknown && v.site.areMostlyCleared(h.suspected()): // a bucket may have a token for the canary request
 		series := h.suspected()
 		h.hold = nil
@@ -126,7 +112,7 @@ func (v *Visit) notePassed(h *subject, l level, a Answer, now time.Time) Verdict
 		c.sent = now
 		h.hold.undecided = now.Add(checkTime) // its client may die
 		v.checks = h.hold
-		return Verdict{Held: true, Check: v.canaryFor(a)}
+		return Verdict{Held: true, Check: v.canaryFor(h.hold, a)}
 	case h.hold.cause != causeUnknown, c.refused:
 		return v.applyCause(h, l, a, a.Kind, now)
 	}
@@ -143,8 +129,8 @@ func (v *Visit) endangersKey(a Answer) bool { return v.Keys != "" && a.isTooMany
 
 // canaryFor chooses the canary request for a refusal. Many servers deny directories, so only the root can explain a denial.
 // TestCachedRootHidesNoOutageOfASection in package route fails without it.
-func (v *Visit) canaryFor(a Answer) Canary {
-	if !a.Kind.Denies() && slices.ContainsFunc(v.site.pages, func(p page) bool { return p.path == v.path }) {
+func (v *Visit) canaryFor(h *hold, a Answer) Canary {
+	if !a.Kind.Denies() && !h.afterPause && slices.ContainsFunc(v.site.pages, func(p page) bool { return p.path == v.path }) {
 		return Section
 	}
 	return Root
@@ -176,25 +162,14 @@ func (v *Visit) Checked(a Answer, canary classify.Kind) (verdict Verdict) {
 func (v *Visit) applyCause(h *subject, l level, a Answer, canary classify.Kind, now time.Time) Verdict {
 	s, series := v.site, h.suspected()
 	c := check{Kind: a.Kind, Addresses: countAddresses(series), OthersServed: l == ofCaller && s.served > h.hold.since, Canary: canary}
-	mayBeOfLogin := canary.Succeeded() && v.Credentials && a.isTooMany() // which the canary request has not had
+	mayBeOfLogin := canary.Succeeded() && v.Credentials && a.isTooMany() && !h.hold.afterPause // which the canary request has not had
 	if mayBeOfLogin || (canary == classify.Forbidden && s.canary.reliable != v.host) {
 		c.Canary = classify.None
 	}
 	if c.Canary == classify.None && h.hold.cause == causeSite {
 		c.Canary = a.Kind // as the canary request was, or would be
 	}
-	cause := c.cause()
-	if h.hold.paused {
-		s.limitedURL = v.url
-	}
-	switch {
-	case !h.hold.narrow:
-	case canary != a.Kind:
-		cause = causeURLs
-	case !s.isLong(series, ofSite): // a window may outlast the pause, but the canary request may also be refused by chance
-		return h.hold.pauseLimited(now)
-	}
-	switch cause {
+	switch cause := c.cause(); cause {
 	case causeURLs:
 		return v.blameURLs(h, c, a, now)
 	case causeAddress:
@@ -202,7 +177,6 @@ func (v *Visit) applyCause(h *subject, l level, a Answer, canary classify.Kind, 
 		return Verdict{Confirmed: s.confirm(series)}
 	default:
 		h.hold.cause = cause
-		h.hold.narrow = false
 		v.planTest(h.hold, a, now)
 		return Verdict{Held: true, Confirmed: v.continueHold(h.hold, series, a, now)}
 	}
@@ -226,20 +200,18 @@ func (v *Visit) planTest(h *hold, a Answer, now time.Time) {
 
 // blameURLs ends a hold whose refusals seem due to their URLs, unless the site is due a pause.
 func (v *Visit) blameURLs(h *subject, c check, a Answer, now time.Time) Verdict {
-	s := v.site
-	idle := s.served <= h.hold.since
+	s, held := v.site, false
 	switch pause := s.canary.pause(c.Canary, v.Credentials, now); {
 	case h.hold.cause == causeSite: // the outage is over, and a new series needs a new check
 		h.served = h.attempts
-	case idle && v.believes(a) && !h.hold.paused:
-		return h.hold.pauseLimited(now)
-	case idle && pause > 0 && !h.hold.narrow:
+	case pause > 0 && s.served <= h.hold.since:
 		s.canary.pauseEnd = now.Add(pause)
 		h.hold.next = s.canary.pauseEnd
 		h.hold.searches = maxSearches
 		h.hold.undecided = s.canary.pauseEnd
 		return Verdict{Held: true}
 	default:
+		held = v.isBelievable(a) && s.served <= h.hold.since && s.pauseLimited(h.suspected(), now)
 		h.excused = now.Add(checkTime)
 		for _, r := range h.suspected() {
 			s.blameURL(r)
@@ -247,7 +219,7 @@ func (v *Visit) blameURLs(h *subject, c check, a Answer, now time.Time) Verdict 
 	}
 	v.address(a.Proxy, now).reported = false
 	h.hold = nil
-	return Verdict{}
+	return Verdict{Held: held}
 }
 
 // continueHold applies a series that goes on, and returns its reports. An API that limits a key refuses it at every address, so the caller obeys
@@ -307,9 +279,8 @@ func (v *Visit) endHoldAfterPage(a Answer, cleared bool) []Refusal {
 		return nil
 	}
 	s, series, cause := v.site, h.suspected(), h.hold.cause
-	single := h.hold.narrow && (!h.hold.paused || len(countByURL(series)) == 1) // the comparisons can tell its refusals from chance
 	v.reopen(h, l)
-	if single || !cleared || cause != causeUnknown || len(series) == 0 || s.isOfPart(series) {
+	if !cleared || cause != causeUnknown || len(series) == 0 || s.isOfPart(series) {
 		return nil
 	}
 	return s.confirmAll(series)

@@ -92,7 +92,8 @@ func (st *standing) confirms(r *refusal) []*refusal {
 // notePage takes the earlier refusals of a URL that an address has got, and the series of refusals that the page ends.
 func (st *standing) notePage(by *address, cleared, series []*refusal) {
 	ofUnproven := func(r *refusal) bool { return r.address != by && (r.address.served == 0 || r.again) }
-	st.selective = st.selective || slices.ContainsFunc(cleared, ofUnproven) || sampleOf(series, ofSite, ofUnproven).Refusals >= bannedAfter
+	ofURLs := sampleOf(series, ofSite, func(r *refusal) bool { return ofUnproven(r) && !r.repeated })
+	st.selective = st.selective || slices.ContainsFunc(cleared, ofUnproven) || ofURLs.Refusals >= bannedAfter
 }
 
 func (st *standing) takeTurn(a *address) {
@@ -133,9 +134,9 @@ func (v *Visit) Preferred() []string {
 	switch h, _ := v.holding(); {
 	case v.Session:
 		return nil
-	case h.keeps(v.url) && !v.site.mayBeWave():
+	case h != nil && !v.site.mayBeWave():
 		return nil
-	case h.keeps(v.url), v.begun > 1 && st.mayBan():
+	case h != nil, v.begun > 1 && st.mayBan():
 	case v.once && st.mayBan() && st.steered < maxSteered:
 		st.steered++
 	default:

@@ -24,9 +24,8 @@ type site struct {
 	reopened   int           // the value of attempts when a page has last ended its hold
 	asked      time.Duration // the longest Retry-After of late that was not that of a URL
 	totals     totals
-	waitHelped bool   // it has served a URL long after refusing it
-	limitedURL digest // one that got 429 even after a pause, and has not been served since, or 0
-	badURLs    bool   // a refusal is blamed on its URL, and no page has shown that to be wrong
+	waitHelped bool // it has served a URL long after refusing it
+	badURLs    bool // a refusal is blamed on its URL, and no page has shown that to be wrong
 
 	// The last cluster of the whole site that was confirmed.
 	confirmedAt    time.Time
@@ -40,6 +39,7 @@ type site struct {
 	initialInterval time.Duration // that before any confirmation, which is a rule's or was learned elsewhere
 
 	standing         standing
+	belief           belief
 	assets           joinedAssets
 	canary           canary
 	caution          caution
@@ -122,19 +122,21 @@ func (s *site) noteSpread() {
 
 // clear notes that a URL was served, and returns its earlier refusals. These are cleared: their URL was not the cause.
 func (s *site) clear(url digest) (cleared []*refusal) {
-	if url == s.limitedURL {
-		s.limitedURL = 0
-	}
 	for _, r := range s.refusals {
 		if r.url == url && !r.cleared {
 			r.cleared = true
 			cleared = append(cleared, r)
 		}
 	}
-	if len(cleared) > 0 && s.badURLs {
-		s.badURLs = slices.ContainsFunc(s.refusals, func(r *refusal) bool { return r.ofURL && !r.cleared && !r.reported })
+	if len(cleared) > 0 {
+		s.reviewBadURLs()
 	}
 	return cleared
+}
+
+// reviewBadURLs forgets that the site has bad URLs if no refusal is blamed on one any more.
+func (s *site) reviewBadURLs() {
+	s.badURLs = s.badURLs && slices.ContainsFunc(s.refusals, func(r *refusal) bool { return r.ofURL && !r.cleared && !r.reported })
 }
 
 // numbers returns the numbers of the site's refusals that meet a condition.

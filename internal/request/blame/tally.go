@@ -63,9 +63,11 @@ type refusal struct {
 	cleared  bool // the URL is not the cause
 	again    bool // the last answer of its address was a refusal too
 	banned   bool // the result of site.seemsBanned
-	believed bool // it is a 429 that is worth a pause before its URL is blamed
 	reported bool
 	unproven bool // it is reported as part of a cluster, and slowing down has not helped yet
+
+	believable bool // it is a 429 that is worth a pause
+	waits      bool // its URL was given one
 
 	retries       uint8 // that its client may still make without waiting for the hold which it has tested
 	despiteCanary bool  // it has come in a long series during which a canary request was served

@@ -110,7 +110,7 @@ func (v *Visit) Redirected(to, lease string) {
 // Wait is how long a request should wait before it asks again for an attempt.
 type Wait struct {
 	For time.Duration
-	// Asked is the part of it that the site has demanded.
+	// Asked is the part of it that the site has demanded, or that is useless unless it is whole.
 	Asked time.Duration
 	// Crowding reports whether the site seems down for long, and waiting requests keep the client from its other sites.
 	Crowding bool
@@ -123,7 +123,12 @@ func (v *Visit) Hold() Wait {
 	defer v.unlock()
 	v.locate(now)
 	h, _ := v.holding()
-	if !h.keeps(v.url) {
+	if h == nil && v.begun > 0 {
+		if left := v.site.pauseLeft(v.url, now); left > 0 {
+			return Wait{For: left, Asked: left} // a part of it would not help
+		}
+	}
+	if h == nil {
 		return v.quotaWait(now)
 	}
 	lastElsewhere := fetch(&v.h.clients, v.client, now).servedBesides(v.target.id)

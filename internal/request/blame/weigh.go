@@ -144,8 +144,9 @@ func (v *Visit) notePage(a Answer, now time.Time) []Refusal {
 		cleared = s.clear(v.url)
 	}
 	s.waitHelped = s.waitHelped || (len(cleared) > 0 && now.Sub(cleared[0].at) > minPause)
+	confirmed := s.endPause(cleared)
 	v.reviewCanary(cleared, now)
-	confirmed := v.addRetryAfter(cleared, now)
+	confirmed = append(confirmed, v.addRetryAfter(cleared, now)...)
 	confirmed = append(confirmed, v.endHoldAfterPage(a, len(cleared) > 0)...)
 	s.standing.noteAnswer(at, false)
 	s.standing.notePage(at, cleared, s.series(ofSite))
@@ -208,7 +209,7 @@ func (v *Visit) addRefusal(a Answer, now time.Time) *refusal {
 	r.banned = s.seemsBanned(at)
 	r.Inferred = v.isInferred(a)
 	r.cleared = a.Final && a.Kind == classify.Limited && !r.Inferred
-	r.believed = v.believes(a)
+	r.believable = v.isBelievable(a)
 	r.keepsSession = v.keepsSession(r)
 	if v.Session && r.Inferred && a.isTooMany() { // the bar outlasts any hold, and a session does not move for one URL
 		r.retries = maxRetries
@@ -229,13 +230,6 @@ func (v *Visit) addRefusal(a Answer, now time.Time) *refusal {
 	return r
 }
 
-// believes reports whether an answer is a 429 that is taken for a rate limit until a pause has shown otherwise. All addresses may reach a slow limit
-// together, and a canary request may miss a limit on one route. A Retry-After, a key and a fixed pace have rules of their own.
-// TestFirstPagesWaitForTheirLimit of internal/tests/yield fails without it.
-func (v *Visit) believes(a Answer) bool {
-	return a.isTooMany() && v.site.limitedURL == 0 && a.RetryAfter == 0 && v.Keys == "" && !a.Pacing.Fixed && !a.Final && !a.NoCanary
-}
-
 // keepsSession reports whether a sticky session with a login should wait out a block at its address. A block may be over in seconds, and many
 // sites end a login that moves. TestClusters fails without it.
 func (v *Visit) keepsSession(r *refusal) bool {
@@ -249,7 +243,7 @@ func (v *Visit) keepsSession(r *refusal) bool {
 // noteRefusal compares a refusal, and may begin a hold.
 func (v *Visit) noteRefusal(r *refusal, a Answer, now time.Time) (verdict Verdict) {
 	s := v.site
-	if h, l := v.passed(a); h != nil && (!h.hold.narrow || v.turnOf == h.hold) {
+	if h, l := v.passed(a); h != nil {
 		verdict = v.notePassed(h, l, a, now)
 		verdict.Final = h.hold.isTested(now) && v.turnOf == h.hold // others were waiting for a proxy when it began
 		if verdict.Final {
@@ -259,11 +253,12 @@ func (v *Visit) noteRefusal(r *refusal, a Answer, now time.Time) (verdict Verdic
 	}
 	excused := now.Before(s.excused) || now.Before(v.who.excused)
 	verdict.Confirmed = v.confirmOrCompare(r, a, excused)
-	if v.h.hosts.get(v.host^v.target.id, now) && !excused && !v.needsFallback(a) {
-		v.beginHoldIfDue(now)
+	mayWait, refuted := v.h.hosts.get(v.host^v.target.id, now) && !v.needsFallback(a), s.refutes(r, now)
+	if mayWait && !excused {
+		v.beginHoldIfDue(refuted, now)
 	}
 	h, _ := v.holding()
-	verdict.Held = h.keeps(v.url)
+	verdict.Held = h != nil || (mayWait && s.believe(r, now))
 	return verdict
 }
 

@@ -72,6 +72,31 @@ func TestURLsThatAlwaysGet429CostOnePause(t *testing.T) {
 	}
 }
 
+// A client that gives up during the pause must not make each such URL pay one, nor keep a later outage from being found.
+func TestImpatientClientPaysOnePause(t *testing.T) {
+	testenv.Simulation(t)
+	economize(t)
+	run := func(b behaviour) result {
+		return nearSite(b, 3, 1).with(func(c *crawl) { c.job, c.timeout = 400, 10 }).through(t, withFleet)
+	}
+	isBad := func(r *request) bool { return strings.HasSuffix(r.path, "7") }
+	if got, plain := run(when(isBad, atOnceWith(429))), run(when(isBad, atOnceWith(503))); got.took > plain.took+seconds(15) {
+		t.Errorf("the crawl takes %v, and %v with 503", got.took, plain.took)
+	}
+	if got := run(during(span{10, 70}, atOnceWith(429))); got.pages < 390 {
+		t.Errorf("%d of 400 pages survive a minute of 429s", got.pages)
+	}
+}
+
+// Slow pages are under way when a run of such URLs begins, so that the site seems to serve none.
+func TestRunsOfURLsThatGet429KeepTheWorkers(t *testing.T) {
+	testenv.LongSimulation(t)
+	economize(t)
+	runs := somePages(0.2, 10)
+	c := crawl{answers: onPages(runs, refuse(429)), hopeless: runs, proxies: 20, workers: 32, think: 2 * time.Second, once: true, length: 180}
+	named{"runs", goal{ratio: floor, mayLose: true}, c}.run(t)
+}
+
 func isDocument(r *request) bool { return !strings.HasSuffix(r.path, "/") }
 
 // nearSite returns a crawl by a patient client that retries nothing.
