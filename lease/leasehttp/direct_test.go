@@ -104,6 +104,19 @@ func TestSiteThatRefusesEveryoneHearsLittleFromTheHost(t *testing.T) {
 	}
 }
 
+func TestHostObeysRetryAfterAlthoughProxiesFailToo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		limit := func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Retry-After", "600")
+			w.WriteHeader(http.StatusTooManyRequests)
+		}
+		h := newHostAndProxies(t, "", limit, limit)
+		if h.crawl(t, "/page/", 3); h.direct.Load() != 1 {
+			t.Errorf("the host was asked %d times", h.direct.Load())
+		}
+	})
+}
+
 func TestPOSTThatTheHostCouldNotSendTakesAProxy(t *testing.T) {
 	for mark, want := range map[string]int{forwarding.Unreached: http.StatusOK, "": http.StatusBadGateway} {
 		synctest.Test(t, func(t *testing.T) {

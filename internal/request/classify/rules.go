@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/network/dial"
-	"github.com/proxyfleet/fleet/internal/network/forward"
 	"github.com/proxyfleet/fleet/internal/request/quota"
 	"github.com/proxyfleet/fleet/internal/request/upstream"
 	"github.com/proxyfleet/fleet/lease"
@@ -185,7 +184,7 @@ func (r *Rules) ProxyError(resp *http.Response, redactor upstream.Redactor) *Err
 	e.Err = refusal
 	e.ProxyStatus = redactor.ProxyStatus(resp.Header)
 	e.inTunnel = !r.Relayed
-	e.unsent = r.Relayed && (sign.OfAccount() || forward.IsUnsent(resp.Header)) // a site may send any other sign by chance
+	e.unsent = r.Relayed && (sign.OfAccount() || upstream.IsUnsent(resp.Header)) // a site may send any other sign by chance
 	return e
 }
 

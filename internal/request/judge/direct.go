@@ -33,14 +33,16 @@ func (j *Judge) Conclude(attempts []*Attempt) (faults []Fault) {
 	return faults
 }
 
-// isURLAtFault reports whether proxies have failed a request in the same way as the host, and none has had a better answer.
+// isURLAtFault reports whether proxies have failed a request in the same way as the host, and none has had a better answer. A Retry-After
+// binds the host in any case.
 func isURLAtFault(host *Attempt, attempts []*Attempt) bool {
 	ended := func(a *Attempt) bool { return a.Lease.Fallback && !a.Pending }
 	better := func(a *Attempt) bool { return ended(a) && a.Result.Status != 0 && !refusesHost(a.Result) }
 	alike := func(a *Attempt) bool {
-		return ended(a) && refusesHost(a.Result) && a.Result.Kind.Refuses() == host.Result.Kind.Refuses()
+		k, own := a.Result.Kind, host.Result.Kind
+		return ended(a) && refusesHost(a.Result) && k.Refuses() == own.Refuses() && k.Denies() == own.Denies()
 	}
-	return slices.ContainsFunc(attempts, alike) && !slices.ContainsFunc(attempts, better)
+	return host.Result.RetryAfter == 0 && slices.ContainsFunc(attempts, alike) && !slices.ContainsFunc(attempts, better)
 }
 
 // refusesHost reports whether a result sends a request from the host's own address to the proxies. The local proxy answers 502 for a site that

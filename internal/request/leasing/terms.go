@@ -11,11 +11,12 @@ import (
 
 // terms is what the next lease of a request must heed. Each lease takes one [search], which keeps to the exclusions and spends the wait.
 type terms struct {
-	source  *Source
-	request Request
-	visit   history.Visit
-	purpose Purpose
-	host    string
+	source     *Source
+	request    Request
+	visit      history.Visit
+	purpose    Purpose
+	host       string
+	sentAtOnce bool // see Opening
 
 	past     Past // as of the latest call of Next
 	wait     waitBudget

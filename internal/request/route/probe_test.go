@@ -82,10 +82,16 @@ func TestRequestLeavesProxyThatFailsTheProbe(t *testing.T) {
 			f.takes(3*time.Second, "proxy b", func() string { return f.post("https://shop.test/") })
 		})
 	})
-	t.Run("a POST that is sent runs on", func(t *testing.T) {
+	t.Run("a GET that may not be hedged runs on", func(t *testing.T) {
 		eachSetup(t, func(f *rig) {
 			f.idle(f.relay("a", func(_ http.ResponseWriter, r *http.Request) { pause.For(r.Context(), 8*time.Second) }), false)
-			f.takes(8*time.Second, "200 a", func() string { return f.post("http://shop.test/") })
+			f.takes(8*time.Second, "200 a", func() string { return f.page(shop(""), "/next?cursor=1") })
+		})
+	})
+	t.Run("a plain POST has waited", func(t *testing.T) {
+		eachSetup(t, func(f *rig) {
+			f.idle(silent, false)
+			f.takes(probeLatency, "200 b", func() string { return f.post("http://shop.test/") })
 		})
 	})
 	for name, remote := range map[string]bool{"a tunnel moves": false, "that of a separate gateway too": true} {
@@ -99,4 +105,17 @@ func TestRequestLeavesProxyThatFailsTheProbe(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestOnlyProxyServesAlthoughItsProbeIsLate(t *testing.T) {
+	asGateway(t, func(f *rig) {
+		relay := f.relay("a", status(http.StatusOK))
+		f.idle(func(w http.ResponseWriter, r *http.Request) {
+			pause.For(r.Context(), 4*time.Second)
+			relay(w, r)
+		}, true)
+		f.store.Remove("default/b")
+		f.probe = func(string) {}
+		f.equal("answer", f.tunnelOnce(shop("")), "200 a")
+	})
 }

@@ -4,10 +4,12 @@ import (
 	"errors"
 	"io"
 	"net"
+	"net/http"
 	"slices"
 	"strings"
 
 	"github.com/proxyfleet/fleet/internal/custom/panics"
+	"github.com/proxyfleet/fleet/internal/network/forward"
 )
 
 // Stage is how far an exchange has come. It returns to Connecting if a reused connection turns out to be closed.
@@ -83,4 +85,10 @@ func Mentions(err error, words ...string) bool {
 func wasClosed(err error) bool {
 	_, reset := errors.AsType[*net.OpError](err)
 	return (reset && !TimedOut(err)) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF)
+}
+
+// IsUnsent reports whether a proxy of this module says in a response that it has not connected to the site, so that even a POST may be sent again.
+func IsUnsent(h http.Header) bool {
+	status := h.Get("Proxy-Status")
+	return status == forward.Unreached || status == forward.Prohibited
 }
