@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"sync/atomic"
+	"sync"
 )
 
 // maxKeptBody is the longest request body that the gateway keeps for further attempts.
@@ -26,29 +26,45 @@ func makeRepeatable(r *http.Request) (err error) {
 		}
 		r.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(kept)), nil }
 	default:
-		claimed := new(atomic.Bool)
-		r.GetBody = func() (io.ReadCloser, error) {
-			if claimed.Load() {
-				return nil, errBodyUsed
-			}
-			return io.NopCloser(&exclusiveReader{body: body, claimed: claimed}), nil
-		}
+		r.GetBody = (&exclusiveBody{body: body}).open
 	}
 	r.Body, err = r.GetBody()
 	return err
 }
 
-// exclusiveReader is one of several readers of a body. The first one that reads gets all of it.
-type exclusiveReader struct {
-	body    io.Reader
-	claimed *atomic.Bool
-	owner   bool
+// exclusiveBody gives a body to the latest of several readers, until one has begun to read. The writer of a failed attempt may still be running,
+// and must not take the body from the next.
+type exclusiveBody struct {
+	body io.Reader
+
+	mu     sync.Mutex
+	latest *exclusiveReader
+	begun  bool
 }
 
-func (r *exclusiveReader) Read(b []byte) (int, error) {
-	if !r.owner && r.claimed.Swap(true) {
+func (b *exclusiveBody) open() (io.ReadCloser, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.begun {
+		return nil, errBodyUsed
+	}
+	b.latest = &exclusiveReader{b}
+	return io.NopCloser(b.latest), nil
+}
+
+// claim reports whether a reader may read.
+func (b *exclusiveBody) claim(r *exclusiveReader) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.begun = b.begun || b.latest == r
+	return b.latest == r
+}
+
+type exclusiveReader struct{ of *exclusiveBody }
+
+func (r *exclusiveReader) Read(p []byte) (int, error) {
+	if !r.of.claim(r) {
 		return 0, errBodyUsed
 	}
-	r.owner = true
-	return r.body.Read(b)
+	return r.of.body.Read(p)
 }
