@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -94,7 +95,11 @@ func TestSiteThatRefusesEveryoneHearsLittleFromTheHost(t *testing.T) {
 			}
 			h := newHostAndProxies(t, session, deny, deny)
 			for began := time.Now(); time.Since(began) < 9*time.Minute; {
-				h.crawl(t, fmt.Sprint("/page/", time.Since(began).Milliseconds()), 1)
+				var workers sync.WaitGroup
+				for worker := range min(1+int(time.Since(began).Seconds()), 8) { // as curl -Z, whose first request goes alone
+					workers.Go(func() { h.crawl(t, fmt.Sprint("/page/", time.Since(began).Milliseconds(), "-", worker), 1) })
+				}
+				workers.Wait()
 				pause.For(t.Context(), time.Second)
 			}
 			if asked := h.direct.Load(); asked > 3 {

@@ -45,7 +45,7 @@ func (s *site) believe(r *refusal, now time.Time) bool {
 	}
 	own := slices.DeleteFunc(slices.Clone(s.refusals), func(other *refusal) bool { return other.url != r.url || !other.believable || other.cleared })
 	due := len(own) >= believedAfter && own[len(own)-2].number[ofSite] > s.served
-	if now.Before(s.belief.until) {
+	if now.Before(s.belief.until) && !s.servesDuringPause() {
 		r.waits = due || s.served <= s.belief.since
 		return r.waits
 	}
@@ -61,7 +61,7 @@ func (s *site) hasWaited(url digest) bool {
 // has helped. A bucket would otherwise refuse most of them again.
 func (s *site) pauseLeft(url digest, now time.Time) time.Duration {
 	b := &s.belief
-	if !b.spent || b.refuted || !s.hasWaited(url) {
+	if !b.spent || b.refuted || !s.hasWaited(url) || s.servesDuringPause() {
 		return 0
 	}
 	left := max(b.next.Sub(now), 0)
@@ -69,6 +69,12 @@ func (s *site) pauseLeft(url digest, now time.Time) time.Duration {
 		b.next = now.Add(firstHold)
 	}
 	return left
+}
+
+// servesDuringPause reports whether the site has served so many other URLs that waiting only keeps workers from more.
+func (s *site) servesDuringPause() bool {
+	const pages = maxPages / 4
+	return len(s.pages) >= pages && s.pages[len(s.pages)-pages].number > s.belief.since
 }
 
 // refutes reports whether a refusal is the first to show that the pause has not helped.

@@ -68,6 +68,12 @@ func permitsFor(req *http.Request, repeat lease.Repeat) permits {
 	return make(permits, 2)
 }
 
+// isSentOnce reports whether a request gets no hedged request once it is sent. Beside a probe it needs a new connection, which shows that the proxy
+// is alive before it is sent. req is nil for a tunnel.
+func isSentOnce(req *http.Request, repeat lease.Repeat) bool {
+	return req != nil && (!mayOverlap(req) || cap(permitsFor(req, repeat)) == 1)
+}
+
 // mustStay reports whether a late transfer gets no hedged request, because the site must not see its session at a second address. tied
 // reports whether the site knows the session by the exit of a rotating proxy.
 func mustStay(x *transfer, tied bool) bool {
