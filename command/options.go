@@ -73,7 +73,7 @@ func (o *runOptions) addFlags(flags *pflag.FlagSet) {
 		"let COMMAND bypass the proxies for `HOSTS`, as it does for loopback: names, *.example.com, addresses or 10.1.0.0/16, comma-separated; may be repeated")
 	flags.BoolVar(&o.catchDirect, "catch-direct", false, "proxy COMMAND's connections transparently, even if it ignores https_proxy; Linux only, and COMMAND cannot use sudo")
 	flags.BoolVar(&o.service.DirectFirst, "direct-first", false,
-		"fetch each site from this host's own address until it refuses that, and only then through the proxies; saves their bandwidth, but sites see this host")
+		"fetch each site from this host's own address until it refuses that, and only then through the proxies; saves their bandwidth, but sites see this host; needs COMMAND")
 	o.addLeaseFlags(flags)
 	o.addIntervalFlags(flags)
 	o.addProviderFlags(flags)
@@ -126,7 +126,7 @@ func (o *runOptions) addLeaseFlags(flags *pflag.FlagSet) {
 	flags.Func("byte-limit", "bandwidth limit as `SIZE/PERIOD`, per day or month (UTC), for all proxies or those with given attributes, such as 5GB/month,fallback=true; may be repeated", o.addByteLimit)
 	flags.BoolVar(&o.byteLimitWait, "byte-limit-wait", false, "keep COMMAND running when a monthly limit has disabled all proxies; by default it is stopped and the run fails")
 	flags.TextVar(&o.policy, "lease-policy", o.policy,
-		"rotation `POLICY`: fewest-active, spread (round-robin), fastest or random (default: spread for the gateway, leasehttp and Scrapy, otherwise fewest-active)")
+		"rotation `POLICY`: fewest-active, spread (round-robin), fastest or random (default: round-robin with slow proxies last for the gateway, leasehttp and Scrapy, otherwise fewest-active)")
 }
 
 // addProviderFlags adds the flags of provider checks and garbage collection.

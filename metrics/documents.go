@@ -8,7 +8,7 @@ func (p *Process) ReadDocuments(unapplied func() bool) error {
 }
 
 func newDocuments(unapplied func() bool) readings {
-	d := desc("documents_unapplied", "Whether the latest edit of the documents or lists is not applied (1) or is (0). Not with --kubernetes.")
+	d := desc("documents_unapplied", "Whether the latest edit of the manifests or lists is not applied (1) or is (0). Not with --kubernetes.")
 	return readings{[]*prometheus.Desc{d}, func(ch chan<- prometheus.Metric) {
 		value := 0.0
 		if unapplied() {
