@@ -71,8 +71,8 @@ type Fleet struct {
 	// View returns the cooldowns of a proxy. It may omit all but the longest, and counts the omitted ones whose window lasts.
 	View      func(key string) (view lease.View, omitted int)
 	Cooldowns func() int
-	Targets func() []lease.TargetStats
-	Paces   []lease.LearnedPace
+	Targets   func() []lease.TargetStats
+	Paces     []lease.LearnedPace
 	// Traffic may be nil.
 	Traffic *traffic.Ledger
 	// Diagnoses has the worst target first.
