@@ -39,13 +39,14 @@ func (s *site) pauseLimited(refusals []*refusal, now time.Time) bool {
 }
 
 // believe takes a refusal outside of a hold, and reports whether its request waits. Any URL joins a pause until the site serves a page.
-func (s *site) believe(r *refusal, now time.Time) bool {
+// attempts are those of the request, because many may poll one URL.
+func (s *site) believe(r *refusal, attempts int, now time.Time) bool {
 	if !r.believable {
 		return false
 	}
 	own := slices.DeleteFunc(slices.Clone(s.refusals), func(other *refusal) bool { return other.url != r.url || !other.believable || other.cleared })
-	due := len(own) >= believedAfter && own[len(own)-2].number[ofSite] > s.served
-	if now.Before(s.belief.until) && !s.servesDuringPause() {
+	due := min(len(own), attempts) >= believedAfter && own[len(own)-2].number[ofSite] > s.served
+	if now.Before(s.belief.until) && !s.needsNoPause() {
 		r.waits = due || s.served <= s.belief.since
 		return r.waits
 	}
@@ -61,7 +62,7 @@ func (s *site) hasWaited(url digest) bool {
 // has helped. A bucket would otherwise refuse most of them again.
 func (s *site) pauseLeft(url digest, now time.Time) time.Duration {
 	b := &s.belief
-	if !b.spent || b.refuted || !s.hasWaited(url) || s.servesDuringPause() {
+	if !b.spent || b.refuted || !s.hasWaited(url) || s.needsNoPause() {
 		return 0
 	}
 	left := max(b.next.Sub(now), 0)
@@ -71,10 +72,11 @@ func (s *site) pauseLeft(url digest, now time.Time) time.Duration {
 	return left
 }
 
-// servesDuringPause reports whether the site has served so many other URLs that waiting only keeps workers from more.
-func (s *site) servesDuringPause() bool {
+// needsNoPause reports whether a limit was confirmed since the pause began, so that the pace takes its place, or whether the site has served so
+// many other URLs that waiting only keeps workers from more.
+func (s *site) needsNoPause() bool {
 	const pages = maxPages / 4
-	return len(s.pages) >= pages && s.pages[len(s.pages)-pages].number > s.belief.since
+	return s.confirmedAt.After(s.belief.until.Add(-minPause)) || (len(s.pages) >= pages && s.pages[len(s.pages)-pages].number > s.belief.since)
 }
 
 // refutes reports whether a refusal is the first to show that the pause has not helped.

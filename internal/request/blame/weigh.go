@@ -258,7 +258,7 @@ func (v *Visit) noteRefusal(r *refusal, a Answer, now time.Time) (verdict Verdic
 		v.beginHoldIfDue(refuted, now)
 	}
 	h, _ := v.holding()
-	verdict.Held = h != nil || (mayWait && s.believe(r, now))
+	verdict.Held = h != nil || (mayWait && s.believe(r, v.begun, now))
 	return verdict
 }
 

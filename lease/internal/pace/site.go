@@ -324,8 +324,6 @@ func (s *site) recover(a *address, v Attempt) {
 // adoptAfterBlock sets the pace of an address whose block has ended. length is 0 for a short one.
 func (s *site) adoptAfterBlock(a *address, v Attempt, length time.Duration) {
 	switch b := a.block; {
-	case b.explained && b.next.start == 0: // It has missed the slowdowns during its block.
-		a.adopt(s.fresh)
 	case b.explained:
 		a.adopt(b.next)
 	case b.excused && length == 0 && s.affordsRefusal(a, v.Now): // The address keeps its pace.
