@@ -32,7 +32,8 @@ type bans struct {
 	wave  *wave // the latest, or nil
 	test  banTest
 
-	restored bool // an earlier process has learned a pace, which a single ban must not undo
+	allReturned bool // all addresses of a test for bans were served again, so that the pace is that of a limit
+	restored    bool // an earlier process has learned a pace, which a single ban must not undo
 }
 
 // wave is a series of blocks that have begun with at most one round of pages between one and the next.
@@ -72,6 +73,7 @@ func (s *site) joinWave(a *address) {
 func (s *site) beginWave() {
 	if s.fresh.interval() == 0 && s.concurrency.most == 0 {
 		s.bans.restored = false
+		s.bans.allReturned = false
 		if s.bans.kind == curedBlocks {
 			s.bans = bans{most: s.bans.most}
 		}
@@ -114,6 +116,9 @@ func (s *site) acceptBans(now time.Time) {
 //
 // TestANetworkDoesNotSlowOtherAddresses fails without this.
 func (b *bans) endBlock(ended *block) {
+	if b.test.endBlock(ended) && ended.explained { // TestBlocksThatEndGetNoScoutForBans of internal/tests/yield fails without this.
+		b.allReturned = true
+	}
 	if !ended.explained || ended.wave == nil {
 		b.test = banTest{}
 	}

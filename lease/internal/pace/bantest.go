@@ -14,9 +14,10 @@ const (
 //
 // The zero value has no bans. A site that serves a refused address again has a limit of the usual kind, which ends the test.
 type banTest struct {
-	began time.Time // when the first block began
-	pages int       // the most that a blocked address has had in its last minute
-	due   time.Time // when a scout may start, or zero while the blocks may be brief
+	began   time.Time // when the first block began
+	pages   int       // the most that a blocked address has had in its last minute
+	blocked int       // the addresses whose block goes on
+	due     time.Time // when a scout may start, or zero while the blocks may be brief
 
 	scout   *address // or nil
 	since   time.Time
@@ -48,6 +49,17 @@ func (t *banTest) beginBlock(a *address, now time.Time) {
 		t.due = next
 	}
 	t.pages = max(t.pages, a.lastMinute())
+	t.blocked++
+	a.block.tested = true
+}
+
+// endBlock takes a block that a page has ended, and reports whether it was the last.
+func (t *banTest) endBlock(ended *block) bool {
+	if !ended.tested || t.began.IsZero() || ended.began.Before(t.began) {
+		return false
+	}
+	t.blocked--
+	return t.blocked == 0
 }
 
 // fail ends the run of a scout that is refused.
@@ -103,7 +115,7 @@ func (s *site) advanceBanTest(a *address, v Attempt) {
 			s.acceptBans(v.Now)
 		}
 	case t.due.IsZero(), v.Now.Before(t.due), t.scout != nil && v.Now.Sub(t.scout.sent) < time.Minute:
-	case s.bans.kind != curedBlocks && !s.bans.restored && !v.Session && a.block == nil && a.learner.interval() > 0:
+	case s.bans.kind != curedBlocks && !s.bans.restored && !s.bans.allReturned && !v.Session && a.block == nil && a.learner.interval() > 0:
 		t.scout = a
 		t.since = v.Now
 		t.fetched = 0

@@ -26,6 +26,7 @@ type block struct {
 	explained   bool          // it says nothing about the pace
 	excused     bool          // it is taken for a single ban, and teaches only if it ends late or brings the address near a ban
 	unrelated   bool          // its refusal is of another kind than those of the limits, and is no part of an outage
+	tested      bool          // it is part of a test for bans
 	apart       bool          // other addresses are served meanwhile, so it is no part of an outage
 	wave        *wave         // nil once the block is judged
 	next        learner       // the pace with which the address returns if the block ends now
