@@ -34,7 +34,7 @@ func (v *Visit) beginHoldIfDue(refuted bool, now time.Time) {
 	first := refusals[0]
 	s.standing.beginHold(first.number[ofSite])
 	age := min(now.Sub(first.at), checkTime) // a cluster may reach far back, with pages in between
-	h := &hold{host: first.host, first: first.number[ofSite], since: s.attempts, began: now.Add(-age), started: now, next: now.Add(firstHold), afterPause: afterPause}
+	h := &hold{host: first.host, first: first.number[ofSite], since: s.attempts, began: now.Add(-age), started: now, next: now.Add(s.firstTest(first)), afterPause: afterPause}
 	if slices.ContainsFunc(refusals, func(r *refusal) bool { return r.host != first.host }) {
 		h.host = 0
 	}

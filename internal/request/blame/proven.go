@@ -154,13 +154,22 @@ func (s *site) mayBeWave() bool {
 	return !st.limited && (2*st.returned < st.reported || st.reported == 0 && !s.refusesWith(classify.Limited))
 }
 
+// firstTest returns the time from the start of a hold to its first test. After denials, the pages that are under way show which addresses are
+// proven. TestWaveAtASlowSiteCausesNoPause of internal/tests/yield fails without that.
+func (s *site) firstTest(first *refusal) time.Duration {
+	if !first.Kind.Denies() || !s.mayBeWave() {
+		return firstHold
+	}
+	return min(max(firstHold, s.usual.median*5/4), checkTime/2)
+}
+
 // needsOtherAddress reports whether the denial of a hold's test is too little to find its cause: a proven address has not had the test yet, or
 // the site has denied a canary request and had its pause. Trying others before the pause would cost addresses at a limit that bans.
 // TestInstantRefusalsOfAWaveLoseNoPage of internal/tests/yield fails without it.
 func (v *Visit) needsOtherAddress(h *hold, a Answer, now time.Time) bool {
 	s, at := v.site, v.address(a.Proxy, now)
 	switch {
-	case !a.Kind.Denies() || v.Session || h.cause != causeUnknown || !s.mayBeWave() || at.lastPage > s.standing.wave:
+	case !a.Kind.Denies() || v.Session || h.cause != causeUnknown || !s.mayBeWave() || s.served > h.since: // or else the caller is the cause
 		return false
 	case len(s.proven()) > 0 && now.Sub(h.started) < checkTime:
 		return true
