@@ -115,11 +115,18 @@ func (s *site) advanceBanTest(a *address, v Attempt) {
 			s.acceptBans(v.Now)
 		}
 	case t.due.IsZero(), v.Now.Before(t.due), t.scout != nil && v.Now.Sub(t.scout.sent) < time.Minute:
-	case s.bans.kind != curedBlocks && !s.bans.restored && !s.bans.allReturned && !v.Session && a.block == nil && a.learner.interval() > 0:
+	case s.needsBanTest() && !v.Session && a.block == nil && a.learner.interval() > 0:
 		t.scout = a
 		t.since = v.Now
 		t.fetched = 0
 	}
+}
+
+// needsBanTest reports whether the blocks may be bans. If all earlier ones have ended, a scout would probably only earn another. A 429 costs less,
+// and that of a scout keeps a pace that a burst has taught from shrinking too fast. TestFirstPagesWaitForTheirLimit of internal/tests/yield
+// fails without that.
+func (s *site) needsBanTest() bool {
+	return s.bans.kind != curedBlocks && !s.bans.restored && (!s.bans.allReturned || !s.refusalKinds[TooMany].IsZero())
 }
 
 // accepted returns the test after the bans have turned out not to follow the pace.
