@@ -6,8 +6,9 @@ mount -t tmpfs none /run
 ip link set lo up
 ip netns add site
 ip link add out type veth peer name in netns site
-ip address add 203.0.113.1/24 dev out
+ip address add 203.0.113.1/32 dev out # the site is no neighbor, which local.Listen would refuse
 ip link set out up
+ip route add 203.0.113.2 dev out
 ip -n site address add 203.0.113.2/24 dev in
 ip -n site link set in up
 
