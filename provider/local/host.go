@@ -62,7 +62,9 @@ func (h *host) refresh() error {
 	if err != nil {
 		return fmt.Errorf("the addresses of this host are not known: %w", err)
 	}
-	h.known, h.links, h.until = map[netip.Addr]bool{}, map[netip.Prefix]bool{}, now.Add(hostAge)
+	h.known = map[netip.Addr]bool{}
+	h.links = map[netip.Prefix]bool{}
+	h.until = now.Add(hostAge)
 	for _, own := range slices.Concat(h.pool.listen, h.pool.source) {
 		h.known[destination.Embedded(own)] = true
 	}

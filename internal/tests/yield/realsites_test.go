@@ -5,7 +5,6 @@ import (
 	"net/http"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
@@ -20,16 +19,13 @@ func atEachSpeed(t *testing.T, described crawl, isEnough func(result) bool) {
 		described.exits = slices.Repeat([]exit{{trip: trip}}, described.proxies)
 		for i := range *seeds {
 			described.seed = *seed + i
-			synctest.Test(t, func(t *testing.T) {
-				time.Sleep(seconds(described.seed)) // the fleet seeds its random numbers from the clock
-				got := withFleet(t, newSite(described.withDefaults(), traceOf(t)))
-				report := t.Logf
-				if !isEnough(got) {
-					report = t.Errorf
-				}
-				report("-seeds 1 -seed %d, round trip %v: %d pages, %d lost, %d refusals in %.0f s",
-					described.seed, trip, got.pages, got.lost, got.refusals, got.took.Seconds())
-			})
+			got := described.through(t, withFleet)
+			report := t.Logf
+			if !isEnough(got) {
+				report = t.Errorf
+			}
+			report("-seeds 1 -seed %d, round trip %v: %d pages, %d lost, %d refusals in %.0f s",
+				described.seed, trip, got.pages, got.lost, got.refusals, got.took.Seconds())
 		}
 	}
 }
