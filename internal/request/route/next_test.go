@@ -46,6 +46,7 @@ func TestNext(t *testing.T) {
 		"429, third time":             {facts{Result: result{Kind: limited}, served: true, attempts: 3}, step{again: true, exclude: leasing.ExcludeBriefly, pause: 2 * time.Second}},
 		"429, little wait":            {facts{Result: result{Kind: limited}, served: true, attempts: 3, wait: 1}, step{again: true, exclude: leasing.ExcludeBriefly, pause: 1}},
 		"429, short budget":           {facts{Result: result{Kind: limited}, served: true, attempts: 3, budget: blame.Short}, step{again: true, exclude: leasing.ExcludeBriefly, brief: true}},
+		"429 of a banned address":     {facts{Result: result{Kind: limited}, served: true, attempts: 3, budget: blame.Short, inconclusive: true}, briefly},
 		"429, short budget, at first": {facts{Result: result{Kind: limited}, served: true, budget: blame.Short}, briefly},
 		"429 before the first page":   {facts{Result: result{Kind: limited}, attempts: 3}, step{again: true, exclude: leasing.ExcludeBriefly, pause: 2 * time.Second}},
 		"429 with a classifier":       {facts{Result: result{Kind: limited}, attempts: 3, classified: true}, briefly},
