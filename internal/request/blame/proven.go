@@ -31,20 +31,26 @@ type standing struct {
 	limited bool // too many were refused
 	samples int  // all such attempts
 
+	lasting lastingBans
+
 	wave    int // the number of the first refusal of the first hold after a calm
 	since   int // the number of the first refusal of the latest hold; the address of an earlier page may be banned now
 	turns   int // how often an address was used or offered first
 	steered int // see maxSteered
 }
 
-// mayBan reports whether the site refuses some addresses while it serves others. A rate limit does too, but serves most again after their backoff.
-func (st *standing) mayBan() bool {
+// mayBan reports whether the site refuses some addresses while it serves others.
+func (st *standing) mayBan() bool { return st.lasting.areShown() || st.singlesOutUnproven() }
+
+// singlesOutUnproven reports whether the site refuses only unproven addresses. A rate limit does too, but serves most again after their backoff.
+func (st *standing) singlesOutUnproven() bool {
 	return st.selective && !st.limited && (st.returned == 0 || 2*st.returned < st.reported)
 }
 
-// bans reports whether proven addresses have confirmed mayBan, by being served again and again.
+// bans reports whether proven addresses have confirmed singlesOutUnproven, by being served again and again. Lasting bans are not enough, because
+// a limit that bans would get no hold when it takes the next addresses.
 func (st *standing) bans() bool {
-	return st.mayBan() && st.samples >= bannedAfter && othersPerRefusal*bits.OnesCount16(st.refused) <= st.samples
+	return st.singlesOutUnproven() && st.samples >= bannedAfter && othersPerRefusal*bits.OnesCount16(st.refused) <= st.samples
 }
 
 // beginHold takes the number of the first refusal of a hold.
@@ -113,13 +119,13 @@ func (s *site) seemsBanned(a *address) bool {
 // would use up the retries of a page by then. TestAWaveOfBansUsesUpNoRetries of internal/tests/yield fails without that.
 func (s *site) isUnproven(r *refusal) bool {
 	st := &s.standing
-	return (st.mayBan() && (r.address.served == 0 || r.banned)) || (!st.limited && st.isUntested(r.address) && s.served > st.since)
+	return r.repeatsBan() || (st.mayBan() && (r.address.served == 0 || r.banned)) || (!st.limited && st.isUntested(r.address) && s.served > st.since)
 }
 
 // isOfAddress reports whether a refusal says nothing about the site. Sites deny whole countries and networks from the start, so that needs no
 // other evidence. TestBlockedNewAddressesAreNoSteadyLimit fails without it.
 func (r *refusal) isOfAddress() bool {
-	return r.deniesNewAddress() || ((r.address.served == 0 || r.banned) && r.address.standing.bans())
+	return r.deniesNewAddress() || r.repeatsBan() || ((r.address.served == 0 || r.banned) && r.address.standing.bans())
 }
 
 func (r *refusal) deniesNewAddress() bool { return r.address.served == 0 && r.Kind.Denies() }
@@ -151,7 +157,7 @@ func (v *Visit) Preferred() []string {
 // without that.
 func (s *site) mayBeWave() bool {
 	st := &s.standing
-	return !st.limited && (2*st.returned < st.reported || st.reported == 0 && !s.refusesWith(classify.Limited))
+	return st.lasting.areShown() || !st.limited && (2*st.returned < st.reported || st.reported == 0 && !s.refusesWith(classify.Limited))
 }
 
 // firstTest returns the time from the start of a hold to its first test. After denials, the pages that are under way show which addresses are

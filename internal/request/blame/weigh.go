@@ -149,6 +149,7 @@ func (v *Visit) notePage(a Answer, now time.Time) []Refusal {
 	confirmed = append(confirmed, v.addRetryAfter(cleared, now)...)
 	confirmed = append(confirmed, v.endHoldAfterPage(a, len(cleared) > 0)...)
 	s.standing.noteAnswer(at, false)
+	s.standing.lasting.notePage(at)
 	s.standing.notePage(at, cleared, s.series(ofSite))
 	v.countPage(at, a.Number)
 	s.totals.addPage(cleared)
@@ -205,6 +206,7 @@ func (v *Visit) addRefusal(a Answer, now time.Time) *refusal {
 	}
 	r.Part = s.part
 	s.standing.noteAnswer(at, true)
+	s.standing.lasting.noteRefusal(r, s.served, now)
 	r.again = len(at.series(ofAddress)) > 0
 	r.banned = s.seemsBanned(at)
 	r.Inferred = v.isInferred(a)

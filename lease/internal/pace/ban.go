@@ -98,7 +98,7 @@ func (s *site) judgeBan(a *address, now time.Time) {
 	case b.kind != unknownBlocks:
 	case w.size >= s.largeWave() && a.served:
 		b.kind = harshLimit
-	case max(w.size, b.wave.size) < s.smallWave() && !w.busiest && !b.restored && b.test.failed == 0:
+	case max(w.size, b.wave.size) < s.smallWave() && !w.busiest && !b.restored && !b.test.failed:
 		s.acceptBans(now)
 	}
 }

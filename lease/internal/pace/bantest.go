@@ -5,8 +5,11 @@ import "time"
 const (
 	// firstBanPause follows a scout that is refused. Some sites ban each address after a number of pages of its own, so that proves no limit.
 	firstBanPause = 2 * time.Minute
-	// proxiesPerScout gives a large fleet several scouts before that pause.
-	proxiesPerScout = 33
+	// The pause ends after bansPerScout further bans, or after one at futileSlowdown times the interval of the first ones. The slowdown then saves
+	// few addresses, and would delay the bans that are left for ever.
+	bansPerScout, futileSlowdown = 5, 3
+	// banSlowdown is the least slowdown for a further ban. Each step that is too small costs addresses.
+	banSlowdown = 2
 )
 
 // banTest tests the slowdown that follows bans. That is right at first, because the other addresses may be next. But bans often have nothing to
@@ -14,16 +17,19 @@ const (
 //
 // The zero value has no bans. A site that serves a refused address again has a limit of the usual kind, which ends the test.
 type banTest struct {
-	began   time.Time // when the first block began
-	pages   int       // the most that a blocked address has had in its last minute
-	blocked int       // the addresses whose block goes on
-	due     time.Time // when a scout may start, or zero while the blocks may be brief
+	began   time.Time     // when the first block began
+	pages   int           // the most that a blocked address has had in its last minute
+	gap     time.Duration // the shortest that one has had
+	blocked int           // the addresses whose block goes on
+	lasted  bool          // one of those was refused again after banAfter
+	due     time.Time     // when a scout may start, or zero while the blocks may be brief
 
 	scout   *address // or nil
 	since   time.Time
 	fetched int
-	failed  int           // the scouts that were refused
+	failed  bool          // a scout was refused
 	pause   time.Duration // after the last of those, or 0
+	further int           // the blocks that have begun since
 
 	// A scout has passed, with so many pages in a minute. Until a time, the pace does not explain the ban of an address with fewer.
 	safe      int
@@ -45,17 +51,48 @@ func (t *banTest) beginBlock(a *address, now time.Time) {
 	if t.began.IsZero() {
 		t.began = now
 	}
-	if next := now.Add(firstBanPause / 2); t.pause > 0 && t.due.Before(next) { // While bans go on, the next scout may be among them.
-		t.due = next
+	if t.pause > 0 {
+		t.reviewPause(a, now)
 	}
 	t.pages = max(t.pages, a.lastMinute())
+	if t.gap == 0 || (a.gap > 0 && a.gap < t.gap) {
+		t.gap = a.gap
+	}
 	t.blocked++
 	a.block.tested = true
 }
 
+// reviewPause takes an address whose block begins in the pause after a scout.
+//
+// TestBansOneByOneInALongList and TestSlowdownDoesNotProlongBans of internal/tests/yield fail without this.
+func (t *banTest) reviewPause(a *address, now time.Time) {
+	t.further++
+	futile := t.gap > 0 && min(a.gap, a.learner.interval()) > futileSlowdown*t.gap
+	if futile || t.further >= bansPerScout {
+		t.pause = 0
+		t.due = now
+	} else if next := now.Add(firstBanPause / 2); t.due.Before(next) { // While bans go on, the next scout may be among them.
+		t.due = next
+	}
+}
+
+// slowed returns the learner that follows the block of an address, given an estimate for a limit that only refuses.
+//
+// TestLimitThatBansLeavesMostOfALongList of internal/tests/yield fails without this.
+func (t *banTest) slowed(a *address, estimate learner) learner {
+	if t.lasted {
+		estimate.start = max(estimate.start, min(banSlowdown*a.gap, maxInterval))
+	}
+	return estimate
+}
+
+func (t *banTest) includes(b *block) bool {
+	return b.tested && !t.began.IsZero() && !b.began.Before(t.began)
+}
+
 // endBlock takes a block that a page has ended, and reports whether it was the last.
 func (t *banTest) endBlock(ended *block) bool {
-	if !ended.tested || t.began.IsZero() || ended.began.Before(t.began) {
+	if !t.includes(ended) {
 		return false
 	}
 	t.blocked--
@@ -63,17 +100,17 @@ func (t *banTest) endBlock(ended *block) bool {
 }
 
 // fail ends the run of a scout that is refused.
-func (t *banTest) fail(v Attempt) {
+func (t *banTest) fail(now time.Time) {
 	t.scout = nil
-	t.failed++
-	if t.failed >= v.Proxies/proxiesPerScout {
-		t.pause = min(max(pauseFactor*t.pause, firstBanPause), TTL)
-		t.due = v.Now.Add(t.pause)
-	}
+	t.failed = true
+	t.further = 0
+	t.pause = min(max(pauseFactor*t.pause, firstBanPause), TTL)
+	t.due = now.Add(t.pause)
 }
 
 // refuse takes a refusal. The test is due once those have gone on for long, or one names a long wait.
-func (t *banTest) refuse(r Refusal, now time.Time) {
+func (t *banTest) refuse(b *block, r Refusal, now time.Time) {
+	t.lasted = t.lasted || (t.includes(b) && b.apart && now.Sub(b.began) >= banAfter)
 	asked := r.Limit == 0 && r.RetryAfter >= banMemory/2
 	if at := t.began.Add(banAfter); t.due.IsZero() && !t.began.IsZero() && (asked || !now.Before(at)) {
 		t.due = at
@@ -95,7 +132,7 @@ func (s *site) classifyBlock(a *address, v Attempt) (known bool) {
 	switch t := &s.bans.test; {
 	case a == t.scout:
 		s.bans.kind = harshLimit
-		t.fail(v)
+		t.fail(v.Now)
 	case !s.shuns(a) && !t.covers(a, v.Now):
 		t.beginBlock(a, v.Now)
 		s.joinWave(a)

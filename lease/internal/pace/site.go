@@ -389,7 +389,7 @@ func (s *site) refuse(a *address, v Attempt, r Refusal) time.Duration {
 	}
 	a.block.apart = s.isApart(a)
 	s.judgeBan(a, v.Now)
-	s.bans.test.refuse(r, v.Now)
+	s.bans.test.refuse(a.block, r, v.Now)
 	if !a.block.apart {
 		s.outage.add(v, r)
 	}
@@ -441,7 +441,7 @@ func (s *site) learnFromRefusal(a *address, v Attempt, r Refusal) {
 	if l := s.lesson; a.learner == l.learner && v.Sent.Before(l.time.Add(min(l.learner.start, firstBackoff))) { // The address has followed the lesson too late.
 		return
 	}
-	a.block.next = s.estimate(a, v, r)
+	a.block.next = s.bans.test.slowed(a, s.estimate(a, v, r))
 	if r.Confirmed { // An unconfirmed refusal may be chance.
 		a.block.next = a.block.next.outlasting(cmp.Or(a.burst, a.cycle.pages))
 		s.sharedLimit = s.sharedLimit || s.hasAskedLess(a, v)
