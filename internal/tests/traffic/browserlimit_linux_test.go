@@ -43,7 +43,8 @@ func TestBrowserAtALimit(t *testing.T) {
 	}
 }
 
-// BenchmarkBrowserAtALimit reports which share of the limit the Playwright example gets. It needs an idle machine.
+// BenchmarkBrowserAtALimit reports which share of the limit the Playwright example gets. It needs an idle machine and about six
+// minutes, with -benchtime 1x.
 func BenchmarkBrowserAtALimit(b *testing.B) {
 	limit := browserLimit{*browserProxies, *browserRate}
 	for name, c := range startBrowsers(b, limit, *browserTime) {

@@ -1,6 +1,7 @@
 package yield
 
 import (
+	"flag"
 	"fmt"
 	"strconv"
 	"testing"
@@ -9,6 +10,8 @@ import (
 
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
+
+var markStalls = flag.Bool("mark-stalls", false, "TestFair marks the sites at which the fleet stalls, instead of failing on them")
 
 // longStall is the time without a page that no site of the drawn ones needs while round-robin goes on.
 const longStall = 2 * time.Minute
@@ -35,7 +38,10 @@ func TestFair(t *testing.T) {
 			if isMuchSlower(plain.ours, plain.theirs) {
 				remarks = " MUCH SLOWER"
 			}
-			if plain.ours.stall >= longStall && plain.theirs.stall < longStall/2 { // pages that hang stall any crawler
+			switch stalls := plain.ours.stall >= longStall && plain.theirs.stall < longStall/2; { // pages that hang stall any crawler
+			case stalls && *markStalls:
+				remarks += " STALLS"
+			case stalls:
 				t.Errorf("the site would serve, but the fleet gets no page for %v", plain.ours.stall.Round(time.Second))
 			}
 			fmt.Fprintf(t.Output(), "list-%d %v/%.1f stall %.0f%s |%s\n", seed, plain, polite.theirs.took.Seconds(), plain.ours.stall.Seconds(), remarks, d.about)
