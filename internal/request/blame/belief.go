@@ -21,9 +21,9 @@ type belief struct {
 	refuted bool // such a URL was refused after the pause
 }
 
-// isBelievable reports whether an answer is a 429 that is worth a pause. A Retry-After, a key, a fixed pace and bans have rules of their own.
+// isBelievable reports whether an answer is a 429 that is worth a pause. A Retry-After, a key and a fixed pace have rules of their own.
 func (v *Visit) isBelievable(a Answer) bool {
-	return a.isTooMany() && a.RetryAfter == 0 && v.Keys == "" && !a.Pacing.Fixed && !a.Final && !a.NoCanary && !v.site.standing.lasting.explain(a.Kind)
+	return a.isTooMany() && a.RetryAfter == 0 && v.Keys == "" && !a.Pacing.Fixed && !a.Final && !a.NoCanary
 }
 
 // pauseLimited begins a pause for the URLs of some refusals, and reports whether it did.

@@ -36,7 +36,7 @@ type hold struct {
 	asked    time.Time // until when the site has asked the caller to wait
 	cause    cause
 	searches int  // the tests through untried addresses that may still follow its pause
-	tried    int  // see tryNextAddress
+	tried    int  // see Visit.searchLongList
 	crowding bool // waiting requests have taken the workers of other sites
 	// afterPause marks the hold of a few URLs that a pause has not helped. It goes on only if the site refuses its root too.
 	afterPause bool
@@ -73,16 +73,6 @@ func (h *hold) turn(refused, unproven bool, now time.Time) time.Duration {
 	}
 	h.next = now.Add(min(max(interval, firstHold), maxHold))
 	return 0
-}
-
-// tryNextAddress takes a test whose address had not been refused yet. If the outage has outlasted the usual window of a limit, the next test follows
-// immediately, because the site may have banned most of a long list. An earlier search would cost addresses at a limit that bans.
-// TestWaveInALongListIsNoOutage of internal/tests/yield fails without it.
-func (h *hold) tryNextAddress(now time.Time) {
-	if h.cause == causeSite && h.tested.IsZero() && now.Sub(h.started) > HopelessAfter && h.tried < maxTried {
-		h.tried++
-		h.next = now
-	}
 }
 
 // noteCrowding finds out whether a site that stays down starves the client's other sites: these have had no page for a while, or have had pages

@@ -28,18 +28,21 @@ func (b *lastingBans) notePage(a *address) {
 	}
 }
 
-// noteRefusal takes a refusal, before the tallies do. served is the number of the site's latest page. An address that has only met private URLs
-// does not count.
-func (b *lastingBans) noteRefusal(r *refusal, served int, now time.Time) {
-	own := r.address.series(ofAddress)
-	if !slices.ContainsFunc(own, func(earlier *refusal) bool { return earlier.cleared }) {
-		return
-	}
-	if now.Sub(own[0].at) >= minPause && own[len(own)-1].number[ofSite] < served {
+// noteRefusal takes a refusal.
+func (b *lastingBans) noteRefusal(r *refusal) {
+	if r.lasting {
 		b.count++
 		b.kind = r.Kind
 	}
 }
 
-// repeatsBan reports whether a refusal is a further one of an address, at a site whose bans last.
-func (r *refusal) repeatsBan() bool { return r.again && r.address.standing.lasting.explain(r.Kind) }
+// hasLastingBlock reports whether an address was refused long ago, and the site has served only others since. One that has only met private URLs
+// does not count. TestBannedProxiesBesidePrivateURLs of internal/tests/yield fails without that.
+func (s *site) hasLastingBlock(a *address, now time.Time) bool {
+	own := a.series(ofAddress)
+	cleared := slices.ContainsFunc(own, func(r *refusal) bool { return r.cleared })
+	return cleared && now.Sub(own[0].at) >= minPause && own[0].number[ofSite] < s.served
+}
+
+// repeatsBan reports whether a refusal is that of a banned address, at a site whose bans last.
+func (r *refusal) repeatsBan() bool { return r.lasting && r.address.standing.lasting.explain(r.Kind) }

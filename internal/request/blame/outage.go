@@ -178,9 +178,7 @@ func (v *Visit) applyCause(h *subject, l level, a Answer, canary classify.Kind, 
 	default:
 		h.hold.cause = cause
 		v.planTest(h.hold, a, now)
-		if !v.Session && len(v.address(a.Proxy, now).series(ofAddress)) == 1 {
-			h.hold.tryNextAddress(now)
-		}
+		v.searchLongList(h.hold, a, now)
 		return Verdict{Held: true, Confirmed: v.continueHold(h.hold, series, a, now)}
 	}
 }

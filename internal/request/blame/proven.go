@@ -187,6 +187,17 @@ func (v *Visit) needsOtherAddress(h *hold, a Answer, now time.Time) bool {
 	return true
 }
 
+// searchLongList takes the refusal of a hold's test. If its address had not been refused yet, and the outage has outlasted the usual window of a
+// limit, the next test follows immediately: the site may have banned most of a long list. An earlier search would cost addresses at a limit that
+// bans. TestWaveInALongListIsNoOutage of internal/tests/yield fails without it.
+func (v *Visit) searchLongList(h *hold, a Answer, now time.Time) {
+	long := h.cause == causeSite && h.tested.IsZero() && now.Sub(h.started) > HopelessAfter
+	if long && h.tried < maxTried && !v.Session && len(v.address(a.Proxy, now).series(ofAddress)) == 1 {
+		h.tried++
+		h.next = now
+	}
+}
+
 // proven returns the addresses of the latest pages that were served since the bans began, and not refused again.
 func (s *site) proven() (all []*address) {
 	for _, p := range s.pages {

@@ -63,6 +63,7 @@ type refusal struct {
 	cleared  bool // the URL is not the cause
 	again    bool // the last answer of its address was a refusal too
 	banned   bool // the result of site.seemsBanned
+	lasting  bool // the result of site.hasLastingBlock
 	reported bool
 	unproven bool // it is reported as part of a cluster, and slowing down has not helped yet
 

@@ -206,12 +206,13 @@ func (v *Visit) addRefusal(a Answer, now time.Time) *refusal {
 	}
 	r.Part = s.part
 	s.standing.noteAnswer(at, true)
-	s.standing.lasting.noteRefusal(r, s.served, now)
+	r.lasting = s.hasLastingBlock(at, now)
+	s.standing.lasting.noteRefusal(r)
 	r.again = len(at.series(ofAddress)) > 0
 	r.banned = s.seemsBanned(at)
 	r.Inferred = v.isInferred(a)
 	r.cleared = a.Final && a.Kind == classify.Limited && !r.Inferred
-	r.believable = v.isBelievable(a)
+	r.believable = v.isBelievable(a) && !r.repeatsBan()
 	r.keepsSession = v.keepsSession(r)
 	if v.Session && r.Inferred && a.isTooMany() { // the bar outlasts any hold, and a session does not move for one URL
 		r.retries = maxRetries

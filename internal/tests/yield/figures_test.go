@@ -25,8 +25,10 @@ func namedCrawls() []named {
 		kindsOfCrawlers(), crowds(), strictLimits(), bursts(), restartCrawls(), gatewayCrawls())
 }
 
-func crawlNamed(t *testing.T, name string) named {
-	all := slices.DeleteFunc(namedCrawls(), func(n named) bool { return n.name != name })
+func crawlNamed(t *testing.T, name string) named { return crawlNamedIn(t, namedCrawls(), name) }
+
+func crawlNamedIn(t *testing.T, crawls []named, name string) named {
+	all := slices.DeleteFunc(crawls, func(n named) bool { return n.name != name })
 	if len(all) != 1 {
 		t.Fatalf("%d crawls have the name %s", len(all), name)
 	}

@@ -10,16 +10,9 @@ import (
 // checkCell checks the mean of some seeds of a cell of TestBanGrid.
 func checkCell(t *testing.T, cell banCell, seeds int) {
 	t.Helper()
-	var pages, ideal, lost int
-	for seed := 1; seed <= seeds; seed++ {
-		c := cell.crawl(600).with(func(c *crawl) { c.seed = seed })
-		r := c.through(t, withFleet)
-		pages += r.pages
-		ideal += c.ideal()
-		lost += r.lost
-	}
-	if 100*pages < 70*ideal || lost > 8*seeds {
-		t.Errorf("%v: %d %% of the ideal and %d lost pages in a run, want at least 70 %% and at most 8", cell, 100*pages/ideal, lost/seeds)
+	c := cell.crawl(600)
+	if r := c.mean(t, seeds); 100*r.pages < 70*c.ideal() || r.lost > 8 {
+		t.Errorf("%v: %d %% of the ideal and %d lost pages in a run, want at least 70 %% and at most 8", cell, 100*r.pages/c.ideal(), r.lost)
 	}
 }
 
@@ -64,21 +57,30 @@ func TestWaveInALongListIsNoOutage(t *testing.T) {
 func TestLimitThatBansLeavesMostOfALongList(t *testing.T) {
 	testenv.LongSimulation(t)
 	economize(t)
-	const seeds = 8
-	bans := 0
-	for seed := 1; seed <= seeds; seed++ {
-		bans += harshCrawl("harsh-p200-w16-bucket-1h").with(func(c *crawl) { c.seed = seed }).through(t, withFleet).bans
-	}
-	if bans > 75*seeds {
-		t.Errorf("%d of 200 addresses are banned in the mean, want at most 75", bans/seeds)
+	if bans := crawlNamedIn(t, harshCrawls(), "harsh-p200-w16-bucket-1h").crawl.mean(t, 8).bans; bans > 75 {
+		t.Errorf("%d of 200 addresses are banned in the mean, want at most 75", bans)
 	}
 }
 
-func harshCrawl(name string) crawl {
-	for _, h := range harshCrawls() {
-		if h.name == name {
-			return h.crawl
-		}
+// Each wave of bans silences the site, as an outage does, before most addresses have followed the last slowdown.
+func TestSlowLimitThatBansIsLearnedInALongList(t *testing.T) {
+	testenv.LongSimulation(t)
+	economize(t)
+	site := perSecond(1.0/30).refusedBy(refuse(429)).blocking(1, 3600, refusing)
+	c := crawl{answers: site.behaviour(), exits: inNetworks(100, func(i int) int { return i }), workers: 8, once: true, length: 600}
+	if bans := c.mean(t, 8).bans; bans > 60 {
+		t.Errorf("%d of 100 addresses are banned in the mean, want at most 60", bans)
 	}
-	panic("no crawl " + name)
+}
+
+// mean returns the fleet's pages, lost pages and bans in the mean of some seeds.
+func (c crawl) mean(t *testing.T, seeds int) result {
+	var sum result
+	for seed := 1; seed <= seeds; seed++ {
+		r := c.with(func(c *crawl) { c.seed = seed }).through(t, withFleet)
+		sum.pages += r.pages
+		sum.lost += r.lost
+		sum.bans += r.bans
+	}
+	return result{pages: sum.pages / seeds, lost: sum.lost / seeds, bans: sum.bans / seeds}
 }

@@ -1,6 +1,9 @@
 package pace
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 const (
 	// firstBanPause follows a scout that is refused. Some sites ban each address after a number of pages of its own, so that proves no limit.
@@ -41,6 +44,11 @@ func (a *address) lastMinute() int {
 	return min(a.cycle.pages, int(time.Minute/max(a.gap, time.Millisecond)))
 }
 
+// refusedInterval returns the interval at which an address was refused. Gaps beyond its pace come from a crawl that stalls.
+func (a *address) refusedInterval() time.Duration {
+	return min(a.gap, cmp.Or(a.learner.interval(), a.gap))
+}
+
 // covers reports whether a scout has lately been faster than an address, so that the pace does not explain its ban.
 func (t *banTest) covers(a *address, now time.Time) bool {
 	return now.Before(t.safeUntil) && a.lastMinute() <= t.safe
@@ -67,7 +75,7 @@ func (t *banTest) beginBlock(a *address, now time.Time) {
 // TestBansOneByOneInALongList and TestSlowdownDoesNotProlongBans of internal/tests/yield fail without this.
 func (t *banTest) reviewPause(a *address, now time.Time) {
 	t.further++
-	futile := t.gap > 0 && min(a.gap, a.learner.interval()) > futileSlowdown*t.gap
+	futile := t.gap > 0 && a.learner.start > 0 && a.refusedInterval() > futileSlowdown*t.gap
 	if futile || t.further >= bansPerScout {
 		t.pause = 0
 		t.due = now
@@ -81,7 +89,7 @@ func (t *banTest) reviewPause(a *address, now time.Time) {
 // TestLimitThatBansLeavesMostOfALongList of internal/tests/yield fails without this.
 func (t *banTest) slowed(a *address, estimate learner) learner {
 	if t.lasted {
-		estimate.start = max(estimate.start, min(banSlowdown*a.gap, maxInterval))
+		estimate.start = max(estimate.start, min(banSlowdown*a.refusedInterval(), maxInterval))
 	}
 	return estimate
 }

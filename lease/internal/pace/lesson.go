@@ -30,6 +30,13 @@ func (s *site) teach(a *address, l learner, v Attempt) {
 	if !last.void && (v.Sent.Before(last.time.Add(firstBackoff)) || !last.final && last.number > 0) {
 		return
 	}
+	// The new lesson may turn out void, which would leave the addresses at full speed that have not seen the last one yet.
+	// TestSlowLimitThatBansIsLearnedInALongList of internal/tests/yield fails without this.
+	for _, other := range s.addresses {
+		if other.learner.start == 0 {
+			s.follow(other)
+		}
+	}
 	s.lesson = lesson{learner: l, number: last.number + 1, burst: cmp.Or(a.burst, a.cycle.pages), at: a.gap, time: v.Now, proxy: a.proxy}
 	a.lesson, s.scout.address = s.lesson.number, nil
 }
