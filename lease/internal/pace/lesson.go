@@ -30,10 +30,11 @@ func (s *site) teach(a *address, l learner, v Attempt) {
 	if !last.void && (v.Sent.Before(last.time.Add(firstBackoff)) || !last.final && last.number > 0) {
 		return
 	}
-	// The new lesson may turn out void, which would leave the addresses at full speed that have not seen the last one yet.
+	// The new lesson may turn out void, which would leave the addresses at full speed that have not seen the last one yet. That costs
+	// little at a limit that does not ban.
 	// TestSlowLimitThatBansIsLearnedInALongList of internal/tests/yield fails without this.
 	for _, other := range s.addresses {
-		if other.learner.start == 0 {
+		if other.learner.start == 0 && s.bans.kind != curedBlocks {
 			s.follow(other)
 		}
 	}
