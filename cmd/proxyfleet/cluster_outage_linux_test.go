@@ -34,10 +34,10 @@ func TestOutages(t *testing.T) {
 	r := newClusterEnv(t, cluster.Config{})
 	m := newClusterWorld(t, r.cluster, "default", "--gc-interval", sweeps.String(), "--provider-check-interval", "10s", "--metrics-listen", "127.0.0.1:0")
 	m.begin()
+	m.steady() // before the outages, after which an informer may list again as late as a minute
 	m.withoutAPI()
 	m.expired()
 	m.contended()
-	m.steady()
 	m.crowd()
 	m.otherUIDs()
 }
