@@ -34,10 +34,11 @@ func TestOutages(t *testing.T) {
 	r := newClusterEnv(t, cluster.Config{})
 	m := newClusterWorld(t, r.cluster, "default", "--gc-interval", sweeps.String(), "--provider-check-interval", "10s", "--metrics-listen", "127.0.0.1:0")
 	m.begin()
-	m.steady() // before the outages, after which an informer may list again as late as a minute
+	m.steady(0)
 	m.withoutAPI()
 	m.expired()
 	m.contended()
+	m.steady(len(m.ways)) // the backoff of an informer lasts up to a minute
 	m.crowd()
 	m.otherUIDs()
 }
@@ -229,8 +230,8 @@ func (m *clusterWorld) outdatedLabel() string {
 	return ""
 }
 
-// steady counts the requests of an idle fleet.
-func (m *clusterWorld) steady() {
+// steady counts the requests of an idle fleet. It accepts that lateInformers informers of each resource list it again.
+func (m *clusterWorld) steady(lateInformers int) {
 	long := 15 * time.Second
 	if number("KILLS", 0) > 100 {
 		long = time.Minute
@@ -269,7 +270,10 @@ func (m *clusterWorld) steady() {
 	for _, expected := range periodic {
 		delete(counts, expected)
 	}
-	for what := range counts {
+	for what, n := range counts {
+		if strings.HasPrefix(what, "list ") && n <= lateInformers {
+			continue
+		}
 		if !strings.HasPrefix(what, "watch ") { // each of them ends after some minutes
 			m.t.Errorf("there is no change, and: %s", what)
 		}
