@@ -45,7 +45,7 @@ func TestDirectFirst(t *testing.T) {
 			log := filepath.Join(home, "access.log")
 			testenv.Check(t, os.WriteFile(filepath.Join(home, "page"), make([]byte, 10_000), 0o600))
 			port := realproxy.Nginx(t, w.Certificate(), fmt.Sprintf("root %s; access_log %s brief; %s", home, log, test.directives),
-				`map $remote_addr $own { 127.0.0.1 host; default ""; } limit_req_zone $own zone=host:1m rate=6r/m;`, "log_format brief '$remote_addr';")
+				`map $remote_addr $own { 127.0.0.1 host; default ""; } limit_req_zone $own zone=host:1m rate=1r/m;`, "log_format brief '$remote_addr';")
 			u := user{TB: t, program: program, list: list, probeURL: probeURL, home: home}
 			u.env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + home, "TMPDIR=" + home, trust}
 			flags := slices.Concat(test.flags, []string{"--gateway-allow-destination", "127.0.0.1"})
