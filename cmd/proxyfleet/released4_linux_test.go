@@ -48,6 +48,7 @@ type storedByFourth struct {
 	Server, Run learned
 	Direct      *learned // by a run with --direct-first; since 0.8.0
 	Described   string   // the ID of a lease that is to end with finish; since 0.6.0
+	Transient   []string // the IDs of leases with "Prefer: transient"; since 0.9.0
 
 	storedNetwork
 	folder string // has what the release wrote, in the form of thirdRelease. cache is that of a run with a command
@@ -92,6 +93,13 @@ func TestDataOfSeventhRelease(t *testing.T) {
 func TestDataOfEighthRelease(t *testing.T) {
 	t.Parallel()
 	storedNetwork{"127.74.0.", "32228"}.checkData(t, "0.8.0")
+}
+
+// TestDataOfNinthRelease checks that data of 0.9.0, which has the same formats, also keeps the transient leases that were renewed, or open at the
+// shutdown.
+func TestDataOfNinthRelease(t *testing.T) {
+	t.Parallel()
+	storedNetwork{"127.75.0.", "32128"}.checkData(t, "0.9.0")
 }
 
 func (n storedNetwork) checkData(t *testing.T, versions ...string) {
@@ -162,6 +170,10 @@ func (was storedByFourth) checkServer(t *testing.T) {
 	checkFallbacksAreSpared(t, s.client)
 	if was.Described != "" {
 		s.checkFinish(was.Described)
+	}
+	for _, id := range was.Transient {
+		_, err := s.client.Renew(t.Context(), id, 0)
+		testenv.Check(t, err)
 	}
 
 	_, err := s.client.Acquire(t.Context(), lease.Request{Selector: map[string]string{"tag": "fay"}})
