@@ -112,12 +112,17 @@ func (s *site) backOff(a *address, v Attempt, r Refusal) time.Duration {
 	return backoff
 }
 
-// banBackoff returns the least backoff of an address that is banned while others are served, or 0.
+// banBackoff returns the least backoff of an address that is banned while others are served, or 0. An earlier job may have spent the limit of an
+// address, so the answer of a limiter earns only as long a backoff as it has lasted.
+//
+// TestRefusedFromTheStart of internal/tests/yield has both cases.
 func (s *site) banBackoff(a *address, v Attempt, r Refusal) time.Duration {
 	rounds := min(banRounds*s.rotation(v), maxBanBackoff)
 	switch {
 	case !r.Confirmed:
 		return 0
+	case s.shuns(a) && (r.Kind == TooMany || r.Kind == Unavailable):
+		return min(rounds, v.Now.Sub(a.block.began))
 	case s.shuns(a):
 		return max(rounds, minBanBackoff)
 	case s.bans.kind == singleBans && (a.block.apart || a.block.wave == nil):
