@@ -17,6 +17,8 @@ const (
 	// maxSteered is how many requests in a row that cannot be repeated prefer a proven address. The next one takes the rotation, or else a crawl
 	// of such requests would never prove another address.
 	maxSteered = 3
+	// Such requests are steered only while one in steerShare of the last steerMemory attempts was refused.
+	steerShare, steerMemory = 8, 24
 )
 
 // standing is what a site has shown about bans of single addresses. An address is proven while its last answer is a page. Where the site bans,
@@ -143,13 +145,19 @@ func (v *Visit) Preferred() []string {
 	case h != nil && !v.site.mayBeWave():
 		return nil
 	case h != nil, v.begun > 1 && st.mayBan():
-	case v.once && st.mayBan() && st.steered < maxSteered:
+	case v.once && st.mayBan() && st.steered < maxSteered && v.site.refusesOften():
 		st.steered++
 	default:
 		st.steered = 0
 		return nil
 	}
 	return v.site.provenProxies()
+}
+
+// refusesOften reports whether steering saves more than it risks. In a long list with few bans, it would only drive some good addresses over their
+// limit. TestSteering of internal/tests/yield has both cases.
+func (s *site) refusesOften() bool {
+	return steerShare*len(s.since(s.attempts-steerMemory, ofSite)) >= min(s.attempts, steerMemory)
 }
 
 // mayBeWave reports whether a hold may be due to bans of single addresses, because the site has not served most of the refused ones again. A rate
