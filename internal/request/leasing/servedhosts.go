@@ -1,0 +1,39 @@
+package leasing
+
+import (
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/request/blame"
+	"github.com/proxyfleet/fleet/internal/request/classify"
+)
+
+// manyHosts mark a crawl that goes from one subdomain to the next. It meets a limit at a new host, and asks no served one again.
+const manyHosts = 6
+
+// servedHosts are the hosts of a target that have served a regular proxy. Hosts may share one limit, so these tell whether the 429s of a new host
+// are worth a fallback proxy. TestFallbackForNewHost of internal/tests/yield has both cases.
+type servedHosts struct {
+	count   int
+	page    time.Time // when the request for their latest page began
+	refusal time.Time // when one has last shown a limit
+}
+
+// with adds the result of a request through a regular proxy. host has the earlier results of its host.
+func (s servedHosts) with(r classify.Result, host drops, began time.Time) servedHosts {
+	known, served := !host.answered.IsZero(), r.Kind.Succeeded()
+	if (known && r.Kind == classify.Limited) || (served && host.limited) {
+		s.refusal = time.Now()
+	}
+	if served {
+		s.page = began
+	}
+	if served && !known {
+		s.count++
+	}
+	return s
+}
+
+// showLimit reports whether a limit of the whole target may explain a 429.
+func (s servedHosts) showLimit() bool {
+	return s.refusal.After(s.page) || time.Since(s.refusal) < blame.HopelessAfter || s.count >= manyHosts
+}
