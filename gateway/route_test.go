@@ -98,7 +98,7 @@ func TestFourAttempts(t *testing.T) {
 		for name := range strings.FieldsSeq("a b c d e") {
 			f.proxy(name, silent)
 		}
-		want := map[string]string{connect: "2m0s", get: "10m0s"}[request] // the first attempt of a GET keeps running
+		want := map[string]string{connect: "2m0s", get: "2m20s"}[request] // each attempt ends after the check of its proxy
 		f.equal("time", took(func() { f.equal("answer", f.ask("", request), "504 d") }), want)
 		f.equal("reports", &f.store.Faults, "")
 	})

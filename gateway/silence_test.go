@@ -220,20 +220,31 @@ func TestHedgedRequestDoesNotReplaceAnExport(t *testing.T) {
 	}
 }
 
-func TestGETKeepsRunningBesideItsRetry(t *testing.T) {
-	for _, c := range []struct {
-		first, retry http.HandlerFunc
-		want         string
+// A GET on a new connection has no answer when its proxy is checked.
+func TestCheckOfTheProxyDecidesOnASilentGET(t *testing.T) {
+	report := after(42*time.Second, text("report"))
+	busySite := func() http.HandlerFunc { return inTurn(new(atomic.Int32), silent, status(503)) } // only the probe is answered
+	for name, c := range map[string]struct {
+		first, check, other http.HandlerFunc
+		want                string
+		copies              int
 	}{
-		{silent, text("page"), "200 b in 35s"},
-		{after(42*time.Second, text("report")), after(42*time.Second, text("report")), "200 a in 42s"},
-		{after(3*time.Minute, text("file")), status(410), "200 a in 3m0s"},
+		"frozen, and another proxy has the page": {silent, silent, text("page"), "200 b in 35s", 1},
+		"frozen, and another has a 410":          {silent, silent, status(410), "410 b in 35s", 1},
+		"frozen, and another has a 500":          {silent, silent, status(500), "500 b in 35s", 1},
+		"frozen, and there is no other":          {silent, silent, nil, "504 a in 35s", 0},
+		"a report that overtakes its copy":       {report, silent, report, "200 a in 42s", 1},
+		"a site that takes one connection":       {report, busySite(), report, "200 a in 42s", 0},
+		"the same at the only proxy":             {report, busySite(), nil, "200 a in 42s", 0},
+		"a slow one-time link":                   {after(3*time.Minute, text("file")), status(200), status(410), "200 a in 3m0s", 0},
 	} {
 		virtual(t, func(f *fixture) {
-			f.proxy("a", inTurn(new(atomic.Int32), c.first, silent))
-			f.proxy("b", f.relayTo(c.retry))
-			f.equal("answer", f.timed("", get+"report?id=1"), c.want)
-			f.equal("retries", strings.Count(f.seen.String(), "b GET"), 1)
+			f.proxy("a", inTurn(new(atomic.Int32), c.first, c.check))
+			if c.other != nil {
+				f.proxy("b", f.relayTo(c.other))
+			}
+			f.equal(name, f.timed("", get+"report?id=1"), c.want)
+			f.equal(name+": copies", strings.Count(f.seen.String(), "b GET"), c.copies)
 		})
 	}
 }
@@ -305,24 +316,39 @@ func serveOneBySOCKS(c net.Conn, first bool) {
 	io.Copy(io.Discard, c)
 }
 
-func TestOtherExitsDoNotSpeakForThatOfAGET(t *testing.T) {
-	virtual(t, func(f *fixture) {
-		var requests atomic.Int32
-		f.proxy("a", func(w http.ResponseWriter, r *http.Request) {
-			switch {
-			case r.URL.Path == warmPath:
-			case r.URL.Path != "/item" || requests.Add(1) == 1:
-				silent(w, r)
+// The first exit answers one request late or never, and no check. The vendor's other exits are busy meanwhile.
+func TestSilentExitOfABusyVendor(t *testing.T) {
+	slow := after(3*time.Minute, text("done"))
+	for name, c := range map[string]struct {
+		user, method string
+		first, check http.HandlerFunc
+		want         string
+	}{
+		"a GET at a dead exit":           {"", "GET", silent, silent, "200 a in 35s"},
+		"a session's GET at a dead exit": {"session=s", "GET", silent, silent, "200 a in 35s"},
+		"a session's slow GET":           {"session=s", "GET", slow, status(200), "200 a in 3m0s"},
+		"a session's slow POST":          {"session=s", "POST", slow, silent, "200 a in 3m0s"},
+	} {
+		virtual(t, func(f *fixture) {
+			item := inTurn(new(atomic.Int32), c.first, text("page"))
+			f.proxy("a", func(w http.ResponseWriter, r *http.Request) {
+				switch r.URL.Path {
+				case warmPath:
+				case "/item":
+					item(w, r)
+				default:
+					c.check(w, r)
+				}
+			}, func(c *lease.Candidate) { c.Endpoint.Rotating = true })
+			answer := make(chan string, 1)
+			go func() { answer <- f.timed(c.user, c.method+" http://shop.test/item?id=1") }()
+			for range 24 {
+				advance(8 * time.Second)
+				f.ask("session=other", get+"warm")
 			}
-		}, func(c *lease.Candidate) { c.Endpoint.Rotating = true })
-		answer := make(chan string, 1)
-		go func() { answer <- f.timed("", get+"item?id=1") }()
-		for range 6 {
-			advance(8 * time.Second)
-			f.ask("", get+"warm")
-		}
-		f.equal("answer", <-answer, "200 a in 35s")
-	})
+			f.equal(name, <-answer, c.want)
+		})
+	}
 }
 
 func TestSilentProxyEndsItsAttempts(t *testing.T) {

@@ -24,8 +24,8 @@ import (
 //     is alive.
 //   - After 30 s on a reused connection, a GET or HEAD gets a copy, because the connection may have died while it was idle. A sticky
 //     session keeps its proxy. There is no such copy if the site has taken 30 s for an answer in the last 15 minutes.
-//   - After 35 s without a sign of life from the proxy, a GET or HEAD gets a copy, and the first attempt runs on. Any other request, that
-//     of a sticky session, and a response that has begun end instead.
+//   - After 35 s without a sign of life from the proxy, a GET or HEAD gets a copy, and the first attempt runs on while other proxies
+//     or exits are tried. Any other request, that of a sticky session, and a response that has begun end instead.
 //   - After 60 s, a redirect or an error such as 404 in answer to the copy is passed on. After 202, 409, 410, 423, 425, 429 or any 5xx
 //     the wait goes on, because the first request may be the cause.
 

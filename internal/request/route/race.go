@@ -224,8 +224,11 @@ func (r *race) until(ctx context.Context) (context.Context, context.CancelFunc) 
 }
 
 // awaitWinner waits for the late transfers. It returns the first with a response, or nil if all have failed or the oldest has waited for
-// longer than the patience. A patience of 0 has no end.
+// longer than the patience. A patience of 0 has no end, but a failed check of its proxy ends a transfer.
 func (r *race) awaitWinner(patience time.Duration) *transfer {
+	for _, x := range r.late {
+		x.exchange.EndIfProxySilent()
+	}
 	var overdue <-chan time.Time
 	if _, waited := r.longestWaiting(nil); patience > 0 && r.isRunning() {
 		overdue = time.After(max(patience-waited, time.Nanosecond))

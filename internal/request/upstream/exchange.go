@@ -296,10 +296,10 @@ func (x *Exchange) Done() <-chan struct{} { return x.done }
 // ProxySilent returns a channel that is closed if the exchange has Via.KeepsRunning, and would have ended without that because its proxy
 // shows no sign of life. It must not be called before Send.
 func (x *Exchange) ProxySilent() <-chan struct{} {
-	if x.watch == nil {
+	if x.watch == nil || x.watch.silent == nil {
 		return nil
 	}
-	return x.watch.silent
+	return x.watch.silent.Done()
 }
 
 // Response returns the result, once Done is closed. took is the time from having a connection to the header.

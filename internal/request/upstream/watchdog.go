@@ -41,16 +41,20 @@ func (proxySilentError) Timeout() bool { return true }
 //
 // It is safe for concurrent use. A nil watchdog does nothing.
 type watchdog struct {
-	x      *Exchange
-	timer  *time.Timer
-	since  atomic.Int64  // the age of the exchange when its wait began, or -1 while it does not wait
-	silent chan struct{} // see Exchange.ProxySilent; nil without Via.KeepsRunning
+	x     *Exchange
+	timer *time.Timer
+	since atomic.Int64 // the age of the exchange when its wait began, or -1 while it does not wait
+
+	// These are nil without Via.KeepsRunning.
+	silent     context.Context // see Exchange.ProxySilent
+	markSilent context.CancelFunc
 }
 
 // newWatchdog returns a watchdog for an exchange that is about to be sent, or nil if it makes no check. A copy shares the check of its
 // original, because further connections could fill a proxy that queues them.
 func newWatchdog(x *Exchange) *watchdog {
 	if original := x.via.Original; original != nil {
+		original.EndIfProxySilent() // the copy can do no better
 		context.AfterFunc(original.ctx, func() {
 			if cause := context.Cause(original.ctx); IsProxySilent(cause) && x.Stage() < Receiving {
 				x.cancel(cause)
@@ -64,12 +68,24 @@ func newWatchdog(x *Exchange) *watchdog {
 	}
 	w := &watchdog{x: x}
 	if x.via.KeepsRunning {
-		w.silent = make(chan struct{})
+		w.silent, w.markSilent = context.WithCancel(context.Background())
 	}
 	w.endWait() // connecting has its own timeouts
 	w.timer = time.AfterFunc(after, w.inspect)
 	w.timer.Reset(after) // orders the assignment before the call of inspect
 	return w
+}
+
+// EndIfProxySilent revokes Via.KeepsRunning, also if the check has failed already.
+func (x *Exchange) EndIfProxySilent() {
+	if x.ProxySilent() == nil {
+		return
+	}
+	context.AfterFunc(x.watch.silent, func() {
+		if x.Stage() < Receiving {
+			x.cancel(proxySilentError{})
+		}
+	})
 }
 
 // beginWait and endWait do not touch the timer, because they surround each read.
@@ -100,21 +116,21 @@ func (w *watchdog) inspect() {
 		w.timer.Reset(after - silence)
 	case x.hearsFromProxy(), w.silence() < after:
 	case x.via.KeepsRunning && x.Stage() < Receiving:
-		close(w.silent)
+		w.markSilent()
 	default:
 		x.cancel(proxySilentError{})
 	}
 }
 
-// silence returns for how long the exchange has waited without a byte from its proxy. The bytes of other exits do not count for an
-// exchange that keeps running, because its own exit may be dead, and a wrong result costs only a retry.
+// silence returns for how long the exchange has waited without a byte from its proxy. The bytes of other exits do not count for a
+// repeatable request without a response, because its own exit may be dead, and a wrong result costs only a retry.
 func (w *watchdog) silence() time.Duration {
 	x, since := w.x, w.since.Load()
 	if since < 0 {
 		return 0
 	}
 	waited := x.Age() - time.Duration(since)
-	if x.via.Lease.Proxy.Rotating && x.via.KeepsRunning && x.Stage() < Receiving {
+	if x.via.Lease.Proxy.Rotating && x.via.MayResend && x.Stage() < Receiving {
 		return waited
 	}
 	return min(waited, x.pulse.Silence())
