@@ -14,7 +14,7 @@ import (
 //
 // In the gateway and leasehttp, a request starts beside the probe of a stale proxy. If the probe fails or is late, the request moves if
 // none of it was sent, or if it may be hedged. Otherwise it runs on. These wait for the probe instead: a lease that a client holds
-// itself, a retry, a sticky session, a request for a country, and a request without retries.
+// itself, plain HTTP, a retry, a sticky session, a request for a country, and a request without retries.
 
 // A stale proxy keeps its place in the order, so that a slow crawl rotates like a fast one. A request that is about to get one has it
 // probed, and waits for that unless it is movable. Other requests pass it over meanwhile. If that probe is late, many proxies may have died together: then all stale

@@ -11,12 +11,12 @@ import (
 
 // terms is what the next lease of a request must heed. Each lease takes one [search], which keeps to the exclusions and spends the wait.
 type terms struct {
-	source     *Source
-	request    Request
-	visit      history.Visit
-	purpose    Purpose
-	host       string
-	sentAtOnce bool // see Opening
+	source    *Source
+	request   Request
+	visit     history.Visit
+	purpose   Purpose
+	host      string
+	plainHTTP bool // see Opening
 
 	past     Past // as of the latest call of Next
 	wait     waitBudget

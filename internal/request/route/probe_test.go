@@ -1,6 +1,8 @@
 package route_test
 
 import (
+	"crypto/tls"
+	"io"
 	"net/http"
 	"strings"
 	"testing"
@@ -8,6 +10,7 @@ import (
 
 	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/internal/request/route"
+	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 )
@@ -34,25 +37,62 @@ func (f *rig) takes(want time.Duration, answer string, fetch func() string) {
 	f.equal("time", took(func() { f.equal("answer", fetch(), answer) }), want)
 }
 
-func (f *rig) post(url string) string {
-	req, err := http.NewRequestWithContext(f.Context(), http.MethodPost, url, strings.NewReader("order"))
-	testenv.Check(f, err)
-	return f.do(shop(""), req)
+// secureRelay is relay for a site with TLS.
+func (f *rig) secureRelay(name string, h http.HandlerFunc) http.HandlerFunc {
+	settings := &tls.Config{Certificates: []tls.Certificate{mocknet.Certificate()}}
+	return f.network.Front(func(w http.ResponseWriter, r *http.Request) {
+		f.seen.Add(name)
+		h(w, r)
+	}, func() *tls.Config { return settings })
 }
 
-func TestRequestStartsBesideTheProbe(t *testing.T) {
-	eachSetup(t, func(f *rig) {
-		f.idle(f.relay("a", status(http.StatusOK)), true)
-		f.takes(0, "200 a", func() string { return f.get(shop("")) })
-	})
+func trustingSites(c *route.Config) {
+	c.Base.TLSClientConfig = mocknet.Trust()
+	c.Base.TLSHandshakeTimeout = time.Minute
+	c.Base.ResponseHeaderTimeout = time.Minute
+	c.Base.MaxResponseHeaderBytes = 1 << 20
 }
 
-func TestSlowPageIsSentOnceIfTheProbePasses(t *testing.T) {
-	eachSetup(t, func(f *rig) {
-		f.idle(f.relay("a", func(_ http.ResponseWriter, r *http.Request) { pause.For(r.Context(), 8*time.Second) }), true)
-		f.takes(8*time.Second, "200 a", func() string { return f.get(shop("")) })
-		f.equal("requests", f.seen.Take(), "[a]")
-	})
+func TestRequestMeetsAnIdleProxy(t *testing.T) {
+	const plain, secure = "http://example.com/", "https://example.com/"
+	slow := func(_ http.ResponseWriter, r *http.Request) { pause.For(r.Context(), 8*time.Second) }
+	expired := http.RedirectHandler("http://vendor.test/expired", http.StatusFound).ServeHTTP
+	for name, c := range map[string]struct {
+		method, url string
+		proxy, site http.HandlerFunc // one of them answers
+		passes      bool
+		took        time.Duration
+		want, seen  string
+	}{
+		"HTTPS starts beside the probe":        {"GET", secure, nil, status(200), true, 0, "200 a", "[a]"},
+		"a slow page is sent once":             {"GET", secure, nil, slow, true, 8 * time.Second, "200 a", "[a]"},
+		"a GET is hedged":                      {"GET", secure, nil, silent, false, 3 * time.Second, "200 b", "[a b]"},
+		"a GET that may not be hedged runs on": {"GET", secure + "next?cursor=1", nil, slow, false, 8 * time.Second, "200 a", "[a]"},
+		"a POST that is not sent yet moves":    {"POST", secure, silent, nil, false, 3 * time.Second, "200 b", "[b]"},
+		"plain HTTP waits for the probe":       {"GET", plain, nil, status(200), true, probeLatency, "200 a", "[a]"},
+		"plain HTTP avoids a frozen proxy":     {"GET", plain + "search?q=1", silent, nil, false, probeLatency, "200 b", "[b]"},
+		"plain HTTP avoids an expired proxy":   {"GET", plain, expired, nil, false, probeLatency, "200 b", "[b]"},
+		"a plain POST avoids a frozen proxy":   {"POST", plain, silent, nil, false, probeLatency, "200 b", "[b]"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			eachSetup(t, func(f *rig) {
+				proxy := c.proxy
+				if proxy == nil {
+					proxy = f.secureRelay("a", c.site)
+				}
+				f.idle(proxy, c.passes)
+				f.proxy("b", f.secureRelay("b", status(200)))
+				var body io.Reader
+				if c.method == http.MethodPost {
+					body = strings.NewReader("order")
+				}
+				req, err := http.NewRequestWithContext(f.Context(), c.method, c.url, body)
+				testenv.Check(f, err)
+				f.takes(c.took, c.want, func() string { return f.do(shop(""), req) })
+				f.equal("requests", f.seen.Take(), c.seen)
+			}, trustingSites)
+		})
+	}
 }
 
 func TestRequestsThatDependOnTheExitWaitForTheProbe(t *testing.T) {
@@ -61,39 +101,16 @@ func TestRequestsThatDependOnTheExitWaitForTheProbe(t *testing.T) {
 	for name, r := range map[string]route.Request{"session": shop("ann"), "country": german} {
 		t.Run(name, func(t *testing.T) {
 			eachSetup(t, func(f *rig) {
-				f.idle(f.relay("a", status(http.StatusOK)), true)
-				f.takes(probeLatency, "200 a", func() string { return f.get(r) })
-			})
+				f.idle(f.secureRelay("a", status(http.StatusOK)), true)
+				req, err := http.NewRequestWithContext(f.Context(), http.MethodGet, "https://example.com/", nil)
+				testenv.Check(f, err)
+				f.takes(probeLatency, "200 a", func() string { return f.do(r, req) })
+			}, trustingSites)
 		})
 	}
 }
 
-func TestRequestLeavesProxyThatFailsTheProbe(t *testing.T) {
-	t.Run("a GET is hedged", func(t *testing.T) {
-		eachSetup(t, func(f *rig) {
-			f.idle(silent, false)
-			f.takes(3*time.Second, "200 b", func() string { return f.get(shop("")) })
-		})
-	})
-	t.Run("a POST that is not sent yet moves", func(t *testing.T) {
-		eachSetup(t, func(f *rig) {
-			f.idle(silent, false)
-			f.proxy("b", status(http.StatusForbidden)) // the rig has no TLS, so that the test ends at the tunnel
-			f.takes(3*time.Second, "proxy b", func() string { return f.post("https://shop.test/") })
-		})
-	})
-	t.Run("a GET that may not be hedged runs on", func(t *testing.T) {
-		eachSetup(t, func(f *rig) {
-			f.idle(f.relay("a", func(_ http.ResponseWriter, r *http.Request) { pause.For(r.Context(), 8*time.Second) }), false)
-			f.takes(8*time.Second, "200 a", func() string { return f.page(shop(""), "/next?cursor=1") })
-		})
-	})
-	t.Run("a plain POST has waited", func(t *testing.T) {
-		eachSetup(t, func(f *rig) {
-			f.idle(silent, false)
-			f.takes(probeLatency, "200 b", func() string { return f.post("http://shop.test/") })
-		})
-	})
+func TestTunnelLeavesProxyThatFailsTheProbe(t *testing.T) {
 	for name, remote := range map[string]bool{"a tunnel moves": false, "that of a separate gateway too": true} {
 		t.Run(name, func(t *testing.T) {
 			asGateway(t, func(f *rig) {

@@ -69,11 +69,11 @@ func (s *server) client(t *testing.T) lease.Store {
 	return c
 }
 
-// eachSetup is eachFront with the store in this process, and behind a server.
-func eachSetup(t *testing.T, test func(*rig)) {
-	eachFront(t, test)
+// eachSetup runs a test with each front, over a store in its process and over a server.
+func eachSetup(t *testing.T, test func(*rig), options ...func(*route.Config)) {
+	eachFront(t, test, options...)
 	t.Run("server", func(t *testing.T) {
-		eachFront(t, func(f *rig) { test(f.with(newServer(f.T, f.store).client(f.T))) })
+		eachFront(t, func(f *rig) { test(f.with(newServer(f.T, f.store).client(f.T))) }, options...)
 	})
 }
 
