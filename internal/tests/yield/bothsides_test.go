@@ -1,0 +1,100 @@
+package yield
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
+)
+
+// Each test of this file is for one rule. Its table has the faults that the rule cures, and the crawls that look the same and that it must spare.
+
+func TestRefusedFromTheStart(t *testing.T) { runBothSides(t, refusedFromTheStart()) }
+func TestSteering(t *testing.T)            { runBothSides(t, steeredCrawls()) }
+func TestFallbackForNewHost(t *testing.T)  { runBothSides(t, newHosts()) }
+func TestOnlyProxyAt503(t *testing.T)      { runBothSides(t, onlyProxyAt503()) }
+
+func bothSides() []named {
+	return slices.Concat(refusedFromTheStart(), steeredCrawls(), newHosts(), onlyProxyAt503())
+}
+
+func runBothSides(t *testing.T, all []named) {
+	testenv.Simulation(t)
+	economize(t)
+	runNamed(t, all)
+}
+
+// refusedFromTheStart has addresses whose limit an earlier job has spent, and others that are banned.
+func refusedFromTheStart() (all []named) {
+	for _, status := range []int{http.StatusTooManyRequests, http.StatusServiceUnavailable} {
+		early := when(func(r *request) bool { return r.from%3 != 0 && r.at < seconds(10) }, refuse(status))
+		spent := crawl{answers: firstOf(early, perSecond(0.5).refusedBy(refuse(status)).behaviour()), proxies: 6, workers: 3, once: true, length: 120}
+		banned := crawl{answers: when(func(r *request) bool { return r.from%5 != 0 }, refuse(status)), proxies: 60, workers: 4, once: true, length: 120}
+		all = append(all,
+			named{fmt.Sprint("start-spent-", status), goal{percent: 75, allowed: 360}, spent},
+			named{fmt.Sprint("start-banned-", status), goal{percent: 75, allowed: banned.ideal()}, banned})
+	}
+	return all
+}
+
+// steeredCrawls send POSTs, which get no retry.
+func steeredCrawls() []named {
+	budget := perWindow(7, 3600).refusedBy(refuse(403)).blocking(1, 3600, refusing).behaviour() // an even rotation needs four
+	few := when(func(r *request) bool { return r.from%50 == 0 }, refuse(403))
+	half := when(func(r *request) bool { return r.from%2 == 0 }, refuse(403))
+	clone := crawl{answers: half, proxies: 40, workers: 1, once: true, job: 45, posts: true}
+	clone.url = func(n int) (string, string) { // as git does: a GET, and then two POSTs
+		if n%3 == 0 {
+			return shop, fmt.Sprint("/refs/", n, "?service=upload-pack")
+		}
+		return shopPage(n)
+	}
+	return []named{
+		{"posts-few-banned", goal{ratio: floor, noBan: true}, crawl{answers: firstOf(few, budget), proxies: 150, posts: true, job: 450}},
+		{"posts-half-banned", goal{ratio: 1, lost: 0.1}, clone},
+	}
+}
+
+// newHosts answer 429 to the regular proxies before their first page.
+func newHosts() []named {
+	const static = "static.shop.test"
+	site := func(b behaviour, host func(n int) string) crawl {
+		url := func(n int) (string, string) { return host(n), fmt.Sprint("/page/", n) }
+		return crawl{answers: b, url: url, exits: []exit{{}, {}, {}, {}, {paid: true}}, workers: 2, once: true, length: 120}
+	}
+	staticIf := func(condition func(n int) bool) func(int) string {
+		return func(n int) string {
+			if condition(n) {
+				return static
+			}
+			return shop
+		}
+	}
+	regular := func(r *request) bool { return !r.exits[r.from].paid }
+	unwanted := when(func(r *request) bool { return regular(r) && isShop(r) }, refuse(429))
+	served, spared := goal{percent: 50, allowed: 480, lost: 0.05}, goal{percent: 95, allowed: 80, lost: 1, unpaid: true}
+	return []named{
+		{"host-after-a-file", served, site(unwanted, staticIf(func(n int) bool { return n == 0 }))},
+		{"host-after-files", served, site(unwanted, staticIf(func(n int) bool { return n < 50 }))},
+		{"host-beside-files", served, site(unwanted, staticIf(func(n int) bool { return n%2 == 0 }))},
+		{"host-at-a-bucket", spared, site(perSecond(0.2).of(regular), staticIf(func(n int) bool { return n < 30 }))},
+		{"host-at-a-window", spared, site(perWindow(10, 60).of(regular), staticIf(func(n int) bool { return n < 41 }))},
+		{"host-for-each-page", spared, site(perWindow(10, 60).of(regular), func(n int) string { return fmt.Sprint("s", n, ".shop.test") })},
+	}
+}
+
+// onlyProxyAt503 has the default refusal of nginx's limit_req, and URLs that always give the same.
+func onlyProxyAt503() []named {
+	limited := nearSite(perSecond(1).refusedBy(atOnceWith(503)).behaviour(), 1, 40).with(func(c *crawl) { c.job, c.think = 40, time.Millisecond })
+	broken := func(share float64) crawl {
+		return badURLs(share, 1, refuse(503)).with(func(c *crawl) { c.proxies, c.workers, c.once = 1, 1, true })
+	}
+	return []named{
+		{"only-proxy-limit", goal{percent: 100, allowed: 40}, limited},
+		{"only-proxy-few-503", atLeast(0.9), broken(0.05)},
+		{"only-proxy-many-503", atLeast(0.85), broken(0.3)},
+	}
+}
