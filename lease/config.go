@@ -56,7 +56,8 @@ type Config struct {
 	// Log stores leases, sessions and cooldowns across restarts. The caller closes it after the last use of the store. It does not
 	// store proxies: set them all before the first request, because the store treats an unknown proxy as gone. Defaults to none.
 	Log Log
-	// Logger gets what one Request.Owner does that concerns the others, and panics of a policy. Defaults to none.
+	// Logger gets what one Request.Owner does that concerns the others, and panics of a policy. At debug level it gets each decision about
+	// a target, such as a slowdown, whose wording may change. Defaults to none.
 	Logger *slog.Logger
 }
 

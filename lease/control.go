@@ -1,13 +1,10 @@
 package lease
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
 	"time"
-
-	"github.com/proxyfleet/fleet/internal/request/history/shared"
 )
 
 const (
@@ -102,6 +99,7 @@ func (m *Memory) Remove(key string) {
 // Stop makes Acquire, Admit and Renew fail with [ErrStopped], also those that wait. The owner calls it when it no longer keeps the
 // health of the proxies current. Open leases can still be reported on and released.
 func (m *Memory) Stop() {
+	defer m.history.Decisions.Flush()
 	m.mu.Lock()
 	defer m.unlock()
 	m.advance()
@@ -237,48 +235,4 @@ func (m *Memory) amendNote(change func(string) (string, error)) error {
 		m.log.add(Record{Key: noteKey, Incarnation: text, Opened: true, Until: now, Window: noteTTL, Change: now.Add(noteTTL)})
 	}
 	return err
-}
-
-// History lets the gateways and transports of the store compare their refusals with each other. They call it themselves; its result
-// is of no use to other callers.
-func (m *Memory) History() *shared.Slot { return &m.history }
-
-func (m *Memory) repeatOf(target string) string {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return string(cmp.Or(m.rules.of(targetKey(target)).Repeat, RepeatDefault))
-}
-
-func (m *Memory) hasNewSession(lease string) bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	h := m.leases.findOpen(lease)
-	return h != nil && h.session != nil && h.session.unserved
-}
-
-func (m *Memory) loadReach(target, part string) string {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.throttle.reach(partKey(target, part))
-}
-
-func (m *Memory) saveReach(target, part, text string) {
-	m.mu.Lock()
-	defer m.unlock()
-	now := m.advance()
-	m.throttle.setReach(partKey(target, part), text, now)
-}
-
-func (m *Memory) endCaution(target, part string) {
-	m.mu.Lock()
-	defer m.unlock()
-	now := m.advance()
-	m.throttle.endCaution(m.direct.paceKey(partKey(target, part)), now)
-}
-
-func (m *Memory) unlearn(target, part string) {
-	m.mu.Lock()
-	defer m.unlock()
-	now := m.advance()
-	m.throttle.unlearn(m.direct.paceKey(partKey(target, part)), now)
 }

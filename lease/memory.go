@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/custom/decorator"
+	"github.com/proxyfleet/fleet/internal/decision"
 	"github.com/proxyfleet/fleet/internal/request/history/shared"
 	"github.com/proxyfleet/fleet/lease/internal/index"
 	"github.com/proxyfleet/fleet/lease/internal/timeline"
@@ -121,16 +122,8 @@ func NewMemory(c Config) (*Memory, error) {
 	m.config.Active = m.direct.active(c.Active)
 	m.activity = activity{tell: m.config.Active, always: c.Confirm == nil}
 	m.stale = staleTable{config: &m.config, rules: &m.rules, members: m.members, index: m.index, touched: &m.touched, waiting: &m.waiting, locked: m.locked}
-	m.history.Repeat = m.repeatOf
-	m.history.NewSession = m.hasNewSession
-	m.history.LoadReach = m.loadReach
-	m.history.SaveReach = m.saveReach
-	m.history.EndCaution = m.endCaution
-	m.history.Unlearn = m.unlearn
-	m.history.Cooling = m.visitCooling
-	m.history.Longest = m.longestCooldown
-	m.history.Suspended = m.isSuspended
-	m.history.Sync = func(ctx context.Context) error { return m.sync(ctx, 0) }
+	sharedStore{m}.fill(&m.history)
+	m.throttle.paces.Recorder = func(key string) decision.Recorder { return m.recorder(targetKey(key)) }
 	m.alarm.ring = m.onAlarm
 	m.outage.alarm.ring = m.probeForWaiters
 	if err := m.restore(); err != nil {

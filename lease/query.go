@@ -183,46 +183,6 @@ func (m *Memory) ListCooldowns(f CooldownFilter) []CooldownInfo {
 	return list
 }
 
-// visitCooling is shared.Slot.Cooling.
-func (m *Memory) visitCooling(visit func(proxy, target, outcome string, since, until time.Time)) {
-	m.locked(func(now time.Time) {
-		for e := range m.cooldowns.exits {
-			for _, c := range e.digest() {
-				if c.until.After(now) {
-					visit(c.key, c.target, string(c.outcome), c.since, c.until)
-				}
-			}
-		}
-	})
-}
-
-// longestCooldown is shared.Slot.Longest.
-func (m *Memory) longestCooldown(key string) (target string, until time.Time, count int) {
-	m.locked(func(now time.Time) {
-		p := m.members[key]
-		if p == nil {
-			return
-		}
-		for _, e := range p.exits {
-			for _, c := range e.digest() {
-				if !c.until.After(now) {
-					continue
-				}
-				count++
-				if order := c.until.Compare(until); order > 0 || order == 0 && c.target < target {
-					target, until = c.target, c.until
-				}
-			}
-		}
-	})
-	return target, until, count
-}
-
-func (m *Memory) isSuspended(key string) (is bool) {
-	m.locked(func(time.Time) { is = m.members[key] != nil && m.members[key].suspended() })
-	return is
-}
-
 // Rules returns the rules in force, with the lengths of their cooldowns filled in, sorted by name.
 func (m *Memory) Rules() []Rule {
 	m.mu.Lock()

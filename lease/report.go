@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/decision"
 	"github.com/proxyfleet/fleet/lease/internal/pace"
 )
 
@@ -213,6 +214,7 @@ func (m *Memory) learnFromPage(p *member, by *slot, r report, now time.Time) {
 func (m *Memory) notePage(by *slot, target targetKey, now time.Time) {
 	target, opened := m.fallbacks.served(by, target, now)
 	if opened {
+		m.recorder(target).Change("regular proxies", "fallback", decision.Because("a fallback proxy got a page after the regular ones were refused"))
 		m.throttle.endSpacing(target, now)
 	}
 }
@@ -228,6 +230,7 @@ func (m *Memory) presumeFallbackPage(h *held, now time.Time) {
 // p is nil if the proxy is gone.
 func (m *Memory) startCooldown(p *member, by *slot, r report, now time.Time) {
 	rule, last := m.rules.of(r.key), m.cooldowns.latest(p, by, r.key)
+	cooling := last != nil && last.until.After(now)
 	r = r.afterEarlyTrial(m.cooldowns.early.left(last, now))
 	w := window{report: r, by: by, rule: rule, silent: r.kind == noResponse, backoff: m.throttle.learnsFrom(p, by, r, last)}
 	if !w.backoff {
@@ -242,19 +245,34 @@ func (m *Memory) startCooldown(p *member, by *slot, r report, now time.Time) {
 	if isShared(w.backoff, w.Outcome, w.RetryAfter) && !by.granted.Endpoint.Rotating {
 		r.key = r.key.whole()
 	}
+	var until time.Time
 	for _, e := range m.cooldowns.owners(p, by, r) {
 		c := m.cooldowns.ensure(e, r.key)
 		c.bans = slices.DeleteFunc(c.bans, func(id string) bool {
 			return m.leases.find(strings.TrimSuffix(id, unreachableMark)) == nil // A forgotten lease cannot report again.
 		})
 		m.cooldowns.start(c, w, now)
+		until = c.until
 	}
 	if !w.backoff {
 		m.notices.ban(by, r.key, now)
+		m.recordCooldown(w, cooling, until.Sub(now))
 	}
 	if by.vendor != nil && p != nil && p.candidate.Endpoint.Rotating {
 		m.sessions.exitRefused(by, r, rule, now)
 	}
+}
+
+// recordCooldown records a cooldown that is no backoff, unless its address was cooling already.
+func (m *Memory) recordCooldown(w window, cooling bool, length time.Duration) {
+	if cooling || length <= 0 || w.key == "" {
+		return
+	}
+	why := decision.Because("an address was reported as "+strings.ReplaceAll(string(w.Outcome), "_", "-")+", and is not used for %v", length)
+	if w.neverServed {
+		why = decision.Because("an address was denied before its first page, and is not used for %v", length)
+	}
+	m.recorder(w.key).ChangeAddress(w.by.granted.Key, "in use", "cooldown", why)
 }
 
 // afterEarlyTrial returns a refusal with the rest of the wait that its trial has interrupted, if any.

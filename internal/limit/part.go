@@ -31,3 +31,20 @@ func Whole(key string) string {
 	target, _ := Split(key)
 	return target
 }
+
+// Describe names a part for people. The store does not know which URLs it has.
+func Describe(name string) string {
+	name, outside := strings.CutSuffix(name, OutsideMark)
+	switch name {
+	case "":
+		name = "Pages"
+	case AssetPart:
+		name = "Assets"
+	default:
+		name = "Quota " + name
+	}
+	if outside {
+		name += ", other hosts or folders"
+	}
+	return name
+}

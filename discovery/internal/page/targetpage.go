@@ -145,7 +145,7 @@ func failuresOf(c traffic.Counts) []failureRow {
 func (t *Target) partRows() (rows []partRow) {
 	for _, name := range slices.Sorted(maps.Keys(t.Parts)) {
 		p := t.Parts[name]
-		row := partRow{Name: describePart(name), Pace: millis(p.Interval.Milliseconds()), Quota: quotaOf(p.Quota)}
+		row := partRow{Name: limit.Describe(clip(name, maxName)), Pace: millis(p.Interval.Milliseconds()), Quota: quotaOf(p.Quota)}
 		if p.AtOnce > 0 {
 			row.AtOnce = grouped(p.AtOnce)
 		}
@@ -154,22 +154,6 @@ func (t *Target) partRows() (rows []partRow) {
 	return rows
 }
 
-// describePart names a part for people. The store does not know which URLs it has.
-func describePart(name string) string {
-	name, outside := strings.CutSuffix(name, limit.OutsideMark)
-	switch name {
-	case "":
-		name = "Pages"
-	case limit.AssetPart:
-		name = "Assets"
-	default:
-		name = "Quota " + clip(name, maxName)
-	}
-	if outside {
-		name += ", other hosts or folders"
-	}
-	return name
-}
 
 // cooldownRows returns those that end last.
 func (t *Target) cooldownRows(root string) (rows []targetCooldown) {

@@ -3,6 +3,8 @@ package blame
 import (
 	"slices"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/decision"
 )
 
 // believedAfter is how many 429s of one URL earn it a pause. With the default retries, the last of them would lose the page.
@@ -15,10 +17,34 @@ type belief struct {
 	until time.Time // the end of the latest pause
 	next  time.Time // when a URL that has waited may be tried
 	since int       // the number of the last attempt at the site before it
-	// spent keeps a site whose URLs always answer 429 from a second pause. It holds from the start of one, because the clients may not wait for
-	// its end, until a URL that has waited is served.
-	spent   bool
-	refuted bool // such a URL was refused after the pause
+	state beliefState
+}
+
+// beliefState keeps a site whose URLs always answer 429 from a second pause.
+type beliefState int
+
+const (
+	believing beliefState = iota
+	// awaiting holds from the start of a pause, because the clients may not wait for its end, until a URL that has waited has its answer.
+	awaiting
+	refuted // such a URL was refused after the pause
+)
+
+func (b beliefState) String() string {
+	return [...]string{"wait helped", "URLs wait", "wait failed"}[b]
+}
+
+// setBelief is the only function that changes the state of the belief.
+func (s *site) setBelief(to beliefState, why decision.Reason, now time.Time) {
+	s.log.Change(s.belief.state.String(), to.String(), why)
+	switch to {
+	case believing:
+		s.belief = belief{}
+	case awaiting:
+		s.belief = belief{until: now.Add(minPause), next: now.Add(minPause), since: s.attempts, state: awaiting}
+	case refuted:
+		s.belief.state = refuted
+	}
 }
 
 // isBelievable reports whether an answer is a 429 that is worth a pause. A Retry-After, a key and a fixed pace have rules of their own.
@@ -28,12 +54,14 @@ func (v *Visit) isBelievable(a Answer) bool {
 
 // pauseLimited begins a pause for the URLs of some refusals, and reports whether it did.
 func (s *site) pauseLimited(refusals []*refusal, now time.Time) bool {
-	if s.belief.spent {
+	if s.belief.state != believing {
 		return false
 	}
-	s.belief = belief{until: now.Add(minPause), next: now.Add(minPause), since: s.attempts, spent: true}
+	s.setBelief(awaiting, describe(refusals, ", which may be a slow limit"), now)
 	for _, r := range refusals {
-		r.waits = r.believable
+		if r.isBelievable() {
+			r.wait = waiting
+		}
 	}
 	return true
 }
@@ -41,28 +69,30 @@ func (s *site) pauseLimited(refusals []*refusal, now time.Time) bool {
 // believe takes a refusal outside of a hold, and reports whether its request waits. Any URL joins a pause until the site serves a page.
 // attempts are those of the request, because many may poll one URL.
 func (s *site) believe(r *refusal, attempts int, now time.Time) bool {
-	if !r.believable {
+	if !r.isBelievable() {
 		return false
 	}
-	own := slices.DeleteFunc(slices.Clone(s.refusals), func(other *refusal) bool { return other.url != r.url || !other.believable || other.cleared })
+	own := slices.DeleteFunc(slices.Clone(s.refusals), func(other *refusal) bool { return other.url != r.url || !other.isBelievable() || other.isCleared() })
 	due := min(len(own), attempts) >= believedAfter && own[len(own)-2].number[ofSite] > s.served
 	if now.Before(s.belief.until) && !s.needsNoPause() {
-		r.waits = due || s.served <= s.belief.since
-		return r.waits
+		if due || s.served <= s.belief.since {
+			r.wait = waiting
+		}
+		return r.wait == waiting
 	}
 	return due && s.pauseLimited(own, now)
 }
 
 // hasWaited reports whether a URL was given a pause, and has not been served since.
 func (s *site) hasWaited(url digest) bool {
-	return slices.ContainsFunc(s.refusals, func(r *refusal) bool { return r.url == url && r.waits && !r.cleared })
+	return slices.ContainsFunc(s.refusals, func(r *refusal) bool { return r.url == url && r.wait == waiting && !r.isCleared() })
 }
 
 // pauseLeft returns how long the retry of a URL must still wait. After the pause they pass one by one, until the first answer shows whether it
 // has helped. A bucket would otherwise refuse most of them again.
 func (s *site) pauseLeft(url digest, now time.Time) time.Duration {
 	b := &s.belief
-	if !b.spent || b.refuted || !s.hasWaited(url) || s.needsNoPause() {
+	if b.state != awaiting || !s.hasWaited(url) || s.needsNoPause() {
 		return 0
 	}
 	left := max(b.next.Sub(now), 0)
@@ -82,8 +112,10 @@ func (s *site) needsNoPause() bool {
 // refutes reports whether a refusal is the first to show that the pause has not helped.
 func (s *site) refutes(r *refusal, now time.Time) bool {
 	b := &s.belief
-	first := b.spent && !b.refuted && r.believable && !now.Before(b.until) && s.hasWaited(r.url)
-	b.refuted = b.refuted || first
+	first := b.state == awaiting && r.isBelievable() && !now.Before(b.until) && s.hasWaited(r.url)
+	if first {
+		s.setBelief(refuted, decision.Because("a URL got 429 again after waiting for %v", minPause), now)
+	}
 	return first
 }
 
@@ -95,33 +127,33 @@ func (s *site) outlastsPause() bool {
 
 // endPause takes the earlier refusals of a page's URL. If that has waited, the pause has helped, which confirms the refusals of all that have.
 // Those of a single URL may be chance, and are left to the comparisons.
-func (s *site) endPause(cleared []*refusal) []Refusal {
-	waits := func(r *refusal) bool { return r.waits }
+func (s *site) endPause(cleared []*refusal, now time.Time) []Refusal {
+	waits := func(r *refusal) bool { return r.wait == waiting }
 	if !slices.ContainsFunc(cleared, waits) {
 		return nil
 	}
-	s.belief = belief{}
+	s.setBelief(believing, decision.Because("a URL that had waited after its 429s was served"), now)
 	var waited []*refusal
 	for _, r := range s.refusals {
-		if r.waits {
+		if r.wait == waiting {
 			waited = append(waited, r)
-			r.waits = false
-			r.ofURL = false
+			r.wait = mayWait
+			r.judgeURL(urlUnknown)
 		}
 	}
 	s.reviewBadURLs()
 	if len(countByURL(waited)) == 1 || s.isOfPart(waited) {
 		return nil
 	}
-	return s.confirmAll(waited)
+	return s.confirmAll(waited, workedLater)
 }
 
 // isAmongLimited reports whether a URL is refused again while others get 429 and are then served. A limit that is not confirmed yet would use up
 // its retries.
 func (s *site) isAmongLimited(r *refusal) bool {
-	if !r.believable || !r.repeated || s.badURLs {
+	if !r.isBelievable() || !r.repeated || s.badURLs {
 		return false
 	}
-	first := slices.IndexFunc(s.refusals, func(own *refusal) bool { return own.url == r.url && !own.cleared })
-	return first >= 0 && slices.ContainsFunc(s.refusals[first:], func(other *refusal) bool { return other.believable && other.cleared })
+	first := slices.IndexFunc(s.refusals, func(own *refusal) bool { return own.url == r.url && !own.isCleared() })
+	return first >= 0 && slices.ContainsFunc(s.refusals[first:], func(other *refusal) bool { return other.isBelievable() && other.isCleared() })
 }

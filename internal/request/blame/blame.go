@@ -21,10 +21,13 @@
 //   - A caller is a client as a site can tell it from others: by key, cookies, User-Agent or sticky session.
 //   - A series is the refusals that no page has followed. A cluster is refusals that are too close together for chance.
 //   - A refusal is cleared once its URL has been served, and confirmed once it is blamed on its address and reported.
-//   - An address is proven while its last answer is a page (proven.go).
+//   - An address is proven while its last answer is a page (bans.go).
 //   - A hold keeps back the requests of a site or a caller, and lets single ones pass to find the cause.
 //   - A 429 is believed first: its URL waits once before it is blamed (belief.go).
 //   - A bar keeps one URL or one caller from one proxy for a time.
+//
+// Each state changes in one function, which takes the reason and records it with package decision: Visit.setHold, site.setBelief, site.setBadURLs
+// and bans.set.
 //
 // The comment of a rule says which behavior of sites it serves, and names a test that fails without it, if one is known. A "crawl" there is
 // a simulated crawl in internal/tests/yield.

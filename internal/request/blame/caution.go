@@ -29,7 +29,7 @@ func (r *refusal) strikes() (n int, cleared bool) {
 	for _, earlier := range r.address.refusals {
 		if earlier.Kind == r.Kind && r.at.Sub(earlier.at) < banMemory {
 			n++
-			cleared = cleared || earlier.cleared
+			cleared = cleared || earlier.isCleared()
 		}
 	}
 	return n, cleared
@@ -62,7 +62,7 @@ func (c *caution) notePage(a *address, now time.Time) (needless bool) {
 	if now.Sub(last.at) < banDelay || last.Kind == classify.Unanswered || slices.Contains(c.tolerated, last.Kind) {
 		return false
 	}
-	strike := func(r *refusal) bool { return r.Kind == last.Kind && r.cleared && now.Sub(r.at) < banMemory/2 } // some sites forget sooner
+	strike := func(r *refusal) bool { return r.Kind == last.Kind && r.isCleared() && now.Sub(r.at) < banMemory/2 } // some sites forget sooner
 	strikes := sampleOf(a.refusals, ofAddress, strike)
 	dense := strikes.Attempts < othersPerRefusal*strikes.Refusals // those of a limit, which has earned its slowdowns
 	if strikes.Refusals <= banStrikes || dense || wasBlocked(a) {

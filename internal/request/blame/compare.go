@@ -31,10 +31,10 @@ type page struct {
 // compare returns the refusals that are confirmed now that one of them is new or cleared.
 func (s *site) compare(r *refusal, c *caller) []Refusal {
 	if cluster := s.cluster(s.isCleared); len(cluster) > 0 && !s.isOfPart(cluster) {
-		return s.confirmAll(cluster)
+		return s.confirmAll(cluster, ", too close together for chance")
 	}
 	if (s.isOverrun(r.Kind) || s.hasDoubled()) && !s.isOfPart(s.refusals) {
-		return s.confirmAll(s.refusals)
+		return s.confirmAll(s.refusals, ", too large a share for chance")
 	}
 	own := s.ownCluster(r, c)
 	if len(own) == 0 || s.isOfSection(own) {
@@ -60,7 +60,7 @@ func (s *site) cluster(counts func(*refusal) bool) []*refusal {
 
 // isCleared reports whether the URL is not the cause of a refusal. At a site with a known limit and without bad URLs that needs no retry,
 // because each further refusal may count towards a ban. TestClusters fails without it.
-func (s *site) isCleared(r *refusal) bool { return r.cleared || s.hasLimit() && !s.badURLs }
+func (s *site) isCleared(r *refusal) bool { return r.isCleared() || s.hasLimit() && !s.badURLs }
 
 // servesMostSince reports whether the site has served far more pages since a refusal than it has refused other URLs. Otherwise a limit or an
 // outage explains why that URL is refused again. TestBurstAtLimitLosesFewPages fails without it.
@@ -83,7 +83,7 @@ func (s *site) servesMostSince(first *refusal) bool {
 // isOverrun reports whether the site has long given an answer to more attempts than chance explains, and no pace was tried yet. The refusals of a
 // limit on concurrent requests are too even to form a cluster. TestSteadyRefusalsGetOneSlowdown fails without it.
 func (s *site) isOverrun(answer classify.Kind) bool {
-	return s.confirmed == 0 && s.forgotten > 0 && !s.standing.bans() && s.totals.share(answer, answer == classify.Limited && s.belief.refuted) > overrunShare
+	return s.confirmed == 0 && s.forgotten > 0 && s.bans.verdict != bansConfirmed && s.totals.share(answer, answer == classify.Limited && s.belief.state == refuted) > overrunShare
 }
 
 // hasDoubled reports whether the share of refusals at a pace is twice the lowest since the last confirmation. A pace that shortens may raise it
@@ -92,7 +92,7 @@ func (s *site) hasDoubled() bool {
 	if s.confirmed == 0 || s.interval == 0 || 2*(s.attempts-s.forgotten) >= s.widestSpan {
 		return false
 	}
-	return 2*sampleOf(s.refusals, ofSite, func(r *refusal) bool { return r.cleared }).Refusals > maxRefusals
+	return 2*sampleOf(s.refusals, ofSite, (*refusal).isCleared).Refusals > maxRefusals
 }
 
 // ownCluster returns the latest refusals of one address, if the other addresses show that they are too many for chance. Sites ban or limit
@@ -108,13 +108,13 @@ func (s *site) ownCluster(r *refusal, c *caller) []*refusal {
 	for i, first := range open {
 		compared := alone && c.replacesRetry(first)
 		counts := func(r *refusal) bool {
-			return r.cleared || !r.repeated && !r.shared && (compared || c.replacesRetry(r))
+			return r.isCleared() || !r.repeated && !r.shared && (compared || c.replacesRetry(r))
 		}
 		if sample := sampleOf(open[i:], ofAddress, counts); doubt.Shows(sample, before) && sample.Refusals > 1 {
 			return open[i:]
 		}
 	}
-	return s.standing.confirms(r)
+	return s.bans.confirm(r)
 }
 
 // chanceAtOthers returns how often the other addresses are refused by chance. The attempts of the address must not pass for their pages, or else
@@ -131,7 +131,7 @@ func (s *site) chanceAtOthers(a *address) limit.Past {
 // isLong reports whether a series has too many different URLs for chance, or enough refusals that are confirmed already. A site that is down
 // refuses every URL. TestBlockThatRequestsExtendEnds in package route fails without it.
 func (s *site) isLong(series []*refusal, l level) bool {
-	if sampleOf(series, l, func(r *refusal) bool { return r.reported && !r.isOfAddress() }).Refusals >= confirmedSeries {
+	if sampleOf(series, l, func(r *refusal) bool { return r.isReported() && !r.isOfAddress() }).Refusals >= confirmedSeries {
 		return true
 	}
 	sample := sampleOf(series, l, func(r *refusal) bool { return !r.repeated && !r.isOfAddress() })
@@ -141,7 +141,7 @@ func (s *site) isLong(series []*refusal, l level) bool {
 // areMostlyCleared reports whether pages have shown for half of some refusals that neither URL nor caller is the cause. A token bucket lets
 // single requests through, so a canary request could not tell it from bad URLs.
 func (s *site) areMostlyCleared(refusals []*refusal) bool {
-	cleared := sampleOf(refusals, ofSite, func(r *refusal) bool { return r.cleared && r.number[ofSite] < s.served }).Refusals
+	cleared := sampleOf(refusals, ofSite, func(r *refusal) bool { return r.isCleared() && r.number[ofSite] < s.served }).Refusals
 	return cleared > 1 && 2*cleared >= len(refusals) && !s.isOfPart(refusals)
 }
 
@@ -223,8 +223,8 @@ func (s *site) proves(within reach) bool {
 	}
 	for _, r := range s.refusals {
 		// A crawl that goes from folder to folder has not retried the refusals of the next one yet.
-		mayBeLimited := !within.has(r.scope) && r.isThrottled() && !r.ofURL
-		if (r.cleared || mayBeLimited) && !r.isOfAddress() {
+		mayBeLimited := !within.has(r.scope) && r.isThrottled() && r.ofURL != urlBlamed
+		if (r.isCleared() || mayBeLimited) && !r.isOfAddress() {
 			refusals.add(within.has(r.scope), false)
 		}
 	}
@@ -267,7 +267,7 @@ func (s *site) belongsToLimit(r *refusal, scout, excused bool) bool {
 // showsLimit reports whether the refusal of a scout, the address that tests a faster pace, is that of the limit. A denial may be that of a
 // private URL, unless comparisons have shown that the limit denies.
 func (s *site) showsLimit(answer classify.Kind) bool {
-	shown := slices.ContainsFunc(s.refusals, func(r *refusal) bool { return r.reported && r.Kind == answer })
+	shown := slices.ContainsFunc(s.refusals, func(r *refusal) bool { return r.isReported() && r.Kind == answer })
 	if answer.Denies() && (!shown || !s.limitsWith(answer)) {
 		return false
 	}
@@ -276,7 +276,7 @@ func (s *site) showsLimit(answer classify.Kind) bool {
 
 // isNoisy reports whether the site gives an answer so often by chance that a scout would be refused before it reaches the limit.
 func (s *site) isNoisy(answer classify.Kind) bool {
-	chance := func(r *refusal) bool { return r.Kind == answer && !r.reported && r.isChance() }
+	chance := func(r *refusal) bool { return r.Kind == answer && !r.isReported() && r.isChance() }
 	return s.numbers(chance).Before(s.attempts).Recent.Refusals > confirmedSeries
 }
 
@@ -287,7 +287,7 @@ func (s *site) countsDown(r *refusal) bool {
 		return false
 	}
 	return slices.ContainsFunc(s.refusals, func(other *refusal) bool {
-		return other.reported && other.cleared && other.RetryAfter > 0 && other.RetryAfter != r.RetryAfter
+		return other.isReported() && other.isCleared() && other.RetryAfter > 0 && other.RetryAfter != r.RetryAfter
 	})
 }
 
@@ -298,7 +298,7 @@ func (s *site) asksMore(r *refusal) bool { return r.RetryAfter > max(2*s.asked, 
 // limitsWith reports whether at least half of the reported refusals are of a kind, so that it is that of the limit. A site may limit with 429
 // and deny its private URLs with 403.
 func (s *site) limitsWith(answer classify.Kind) bool {
-	reported := sampleOf(s.refusals, ofSite, func(r *refusal) bool { return r.reported })
-	same := sampleOf(s.refusals, ofSite, func(r *refusal) bool { return r.reported && r.Kind == answer })
+	reported := sampleOf(s.refusals, ofSite, (*refusal).isReported)
+	same := sampleOf(s.refusals, ofSite, func(r *refusal) bool { return r.isReported() && r.Kind == answer })
 	return 2*same.Refusals >= reported.Refusals
 }

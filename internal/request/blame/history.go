@@ -8,6 +8,9 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/decision"
+	"github.com/proxyfleet/fleet/internal/request/history/shared"
 )
 
 const (
@@ -19,18 +22,21 @@ const (
 
 // Config configures a [History].
 type Config struct {
-	// LoadReach and SaveReach keep a text with the learned pace of a part of a target, for as long as that lasts. The text says where
-	// the pace holds, which a history must know again after a restart or an eviction. LoadReach returns "" if there is none. Both are
-	// called with the history locked. They may be nil.
-	LoadReach func(target, part string) string
-	SaveReach func(target, part, text string)
-	// EndCaution is called likewise once a part has shown that it does not ban, if refusals were reported for fear of that. It may be nil.
-	EndCaution func(target, part string)
-	// Unlearn is called likewise once flaky proxies explain the unanswered attempts that were reported. It may be nil.
-	Unlearn func(target, part string)
+	// Store has the learned paces. Defaults to none, for a store in another process.
+	Store shared.BlameStore
+	// Decisions gets each change of a state. It may be nil.
+	Decisions *decision.Log
 	// Logger receives panics. It may be nil.
 	Logger *slog.Logger
 }
+
+// noStore stands for a store whose paces are out of reach.
+type noStore struct{}
+
+func (noStore) SaveReach(_, _, _ string)     {}
+func (noStore) LoadReach(_, _ string) string { return "" }
+func (noStore) EndCaution(_, _ string)       {}
+func (noStore) Unlearn(_, _ string)          {}
 
 // History remembers the results of recent requests, in bounded memory. It is safe for concurrent use. Its methods do not panic: after a fault of
 // its own it forgets the target and returns zero values, with which a request goes on.
@@ -61,6 +67,9 @@ type History struct {
 
 // NewHistory returns an empty history.
 func NewHistory(c Config) *History {
+	if c.Store == nil {
+		c.Store = noStore{}
+	}
 	seed := maphash.MakeSeed()
 	return &History{
 		config:    c,

@@ -90,12 +90,23 @@ type subject struct {
 	excused time.Time // until when its refusals are blamed on their URLs
 }
 
-// dropAbandoned ends the hold of another host that the crawl has left, as when one subdomain stays down. No page would ever end that hold, and
-// it stands in the way of a new one.
-func (h *subject) dropAbandoned(host digest, now time.Time) {
-	if h.hold != nil && !h.hold.covers(host) && now.Sub(h.hold.next) > maxHold && now.After(h.hold.asked) {
-		h.hold = nil
+// isAbandoned reports whether a hold, which may be nil, is that of another host that the crawl has left, as when one subdomain stays down. No page
+// would ever end that hold, and it stands in the way of a new one.
+func (h *hold) isAbandoned(host digest, now time.Time) bool {
+	return h != nil && !h.covers(host) && now.Sub(h.next) > maxHold && now.After(h.asked)
+}
+
+// state names the state of a hold, which may be nil.
+func (h *hold) state() string {
+	switch {
+	case h == nil:
+		return "resumed"
+	case h.cause == causeCaller:
+		return "client paused"
+	case h.cause == causeSite:
+		return "outage suspected"
 	}
+	return "paused"
 }
 
 // suspected returns the refusals of a hold.
@@ -124,6 +135,7 @@ const (
 	causeAddress       // the address backs off
 	causeCaller        // only the caller waits
 	causeSite          // all requests wait
+	causeGone          // the series is over
 )
 
 // check is what is known when a request that has passed a hold is refused.
@@ -151,4 +163,19 @@ func (c check) cause() cause {
 		return causeURLs
 	}
 	return causeSite
+}
+
+// evidence returns the end of a reason. canary is the answer that the canary request has had, even if Canary leaves it out.
+func (c check) evidence(canary classify.Kind) string {
+	switch {
+	case c.Canary.Succeeded():
+		return "but a canary request was served"
+	case c.OthersServed:
+		return "while other clients are served"
+	case canary.Succeeded():
+		return "but a canary request without the client's cookie or key was served"
+	case canary == classify.None:
+		return "and no canary request shows why"
+	}
+	return "and a canary request does no better"
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/decision"
 	"github.com/proxyfleet/fleet/internal/limit"
 	"github.com/proxyfleet/fleet/internal/request/classify"
 )
@@ -11,20 +12,46 @@ import (
 // This file has the rules that begin, explain and end a hold. They need the site, the caller and the request together, so they are methods of
 // Visit.
 
-// beginHoldIfDue begins a hold if refusals are too many for chance, before their URLs are cleared. A site that is down or blocks everything
-// would otherwise use up the attempts of all requests. TestOutage fails without it. refuted is the result of site.refutes.
-func (v *Visit) beginHoldIfDue(refuted bool, now time.Time) {
-	s, c := v.site, v.who
-	if c.hold != nil && c.hold.since < s.reopened {
-		c.hold = nil
+// workedLater ends the reason for refusals whose URLs are cleared.
+const workedLater = ", and the same URLs worked later"
+
+// setHold is the only function that begins or ends the hold of a subject, or changes its cause. An unknown cause begins one, which the caller
+// fills in.
+func (v *Visit) setHold(of *subject, c cause, why decision.Reason) {
+	from := of.hold.state()
+	switch c {
+	case causeUnknown:
+		of.hold = &hold{}
+	case causeCaller, causeSite:
+		of.hold.cause = c
+	case causeURLs, causeAddress, causeGone:
+		of.hold = nil
 	}
-	s.dropAbandoned(v.host, now)
-	c.dropAbandoned(v.host, now)
+	v.site.log.Change(from, of.hold.state(), why)
+}
+
+// dropStaleHolds ends the holds that no page will end.
+func (v *Visit) dropStaleHolds(now time.Time) {
+	if c := v.who; c.hold != nil && c.hold.since < v.site.reopened {
+		v.setHold(&c.subject, causeGone, decision.Because("the site has served another client since"))
+	}
+	for _, of := range [...]*subject{&v.site.subject, &v.who.subject} {
+		if of.hold.isAbandoned(v.host, now) {
+			v.setHold(of, causeGone, decision.Because("the crawl has left the host that refused it"))
+		}
+	}
+}
+
+// beginHoldIfDue begins a hold if refusals are too many for chance, before their URLs are cleared. A site that is down or blocks everything
+// would otherwise use up the attempts of all requests. TestOutage fails without it. pauseFailed is the result of site.refutes.
+func (v *Visit) beginHoldIfDue(pauseFailed bool, now time.Time) {
+	s, c := v.site, v.who
+	v.dropStaleHolds(now)
 	if s.hold != nil || c.hold != nil {
 		return
 	}
 	refusals := v.suspicious()
-	afterPause := len(refusals) == 0 && refuted && s.outlastsPause()
+	afterPause := len(refusals) == 0 && pauseFailed && s.outlastsPause()
 	if afterPause {
 		refusals = s.series(ofSite)
 	}
@@ -32,16 +59,19 @@ func (v *Visit) beginHoldIfDue(refuted bool, now time.Time) {
 		return
 	}
 	first := refusals[0]
-	s.standing.beginHold(first.number[ofSite])
-	age := min(now.Sub(first.at), checkTime) // a cluster may reach far back, with pages in between
-	h := &hold{host: first.host, first: first.number[ofSite], since: s.attempts, began: now.Add(-age), started: now, next: now.Add(s.firstTest(first)), afterPause: afterPause}
-	if slices.ContainsFunc(refusals, func(r *refusal) bool { return r.host != first.host }) {
-		h.host = 0
-	}
+	of, conclusion := &c.subject, ", and no page arrived"
 	if slices.ContainsFunc(refusals, func(r *refusal) bool { return r.caller != c.name }) {
-		s.hold = h
-	} else {
-		c.hold = h
+		of = &s.subject
+	}
+	if s.served > first.number[ofSite] {
+		conclusion = ", between pages"
+	}
+	v.setHold(of, causeUnknown, describe(refusals, conclusion))
+	s.bans.noteHold(first.number[ofSite])
+	age := min(now.Sub(first.at), checkTime) // a cluster may reach far back, with pages in between
+	*of.hold = hold{host: first.host, first: first.number[ofSite], since: s.attempts, began: now.Add(-age), started: now, next: now.Add(v.firstTest(first)), afterPause: afterPause}
+	if slices.ContainsFunc(refusals, func(r *refusal) bool { return r.host != first.host }) {
+		of.hold.host = 0
 	}
 }
 
@@ -89,7 +119,7 @@ func (v *Visit) returnTurn(a Answer, now time.Time) {
 	switch h, _ := v.passed(a); {
 	case h == nil:
 	case h.hold.cause == causeUnknown: // no refusal has confirmed it
-		h.hold = nil
+		v.setHold(h, causeGone, decision.Because("the next request got status %d, which is no refusal", a.Status))
 	default:
 		h.hold.next = now
 	}
@@ -102,8 +132,8 @@ func (v *Visit) notePassed(h *subject, l level, a Answer, now time.Time) Verdict
 	case now.Before(h.hold.undecided), v.needsOtherAddress(h.hold, a, now):
 	case h.hold.cause == causeUnknown && v.site.areMostlyCleared(h.suspected()): // a bucket may have a token for the canary request
 		series := h.suspected()
-		h.hold = nil
-		return Verdict{Confirmed: v.site.confirmAll(series)}
+		v.setHold(h, causeAddress, decision.Because("most of the refused URLs have worked since"))
+		return Verdict{Confirmed: v.site.confirmAll(series, workedLater)}
 	case !v.mayCheck(a), !h.hold.tested.IsZero() && c.sent.After(c.lastPage): // a further canary request would say no more than the last
 		return v.applyCause(h, l, a, classify.None, now)
 	case now.Before(c.misleading):
@@ -173,10 +203,10 @@ func (v *Visit) applyCause(h *subject, l level, a Answer, canary classify.Kind, 
 	case causeURLs:
 		return v.blameURLs(h, c, a, now)
 	case causeAddress:
-		h.hold = nil
+		v.setHold(h, cause, describe(series, ", so that address is blamed"))
 		return Verdict{Confirmed: s.confirm(series)}
 	default:
-		h.hold.cause = cause
+		v.setHold(h, cause, describe(series, ", "+c.evidence(canary)))
 		v.planTest(h.hold, a, now)
 		v.searchLongList(h.hold, a, now)
 		return Verdict{Held: true, Confirmed: v.continueHold(h.hold, series, a, now)}
@@ -206,6 +236,7 @@ func (v *Visit) blameURLs(h *subject, c check, a Answer, now time.Time) Verdict 
 	case h.hold.cause == causeSite: // the outage is over, and a new series needs a new check
 		h.served = h.attempts
 	case pause > 0 && s.served <= h.hold.since:
+		s.log.Change(h.hold.state(), "pause extended", decision.Because("the refusals go on, and some blocks end only after %v without a request", pause))
 		s.canary.pauseEnd = now.Add(pause)
 		h.hold.next = s.canary.pauseEnd
 		h.hold.searches = maxSearches
@@ -219,7 +250,7 @@ func (v *Visit) blameURLs(h *subject, c check, a Answer, now time.Time) Verdict 
 		}
 	}
 	v.address(a.Proxy, now).reported = false
-	h.hold = nil
+	v.setHold(h, causeURLs, decision.Because("the refusals go on, %s", c.evidence(c.Canary)))
 	return Verdict{Held: held}
 }
 
@@ -284,12 +315,12 @@ func (v *Visit) endHoldAfterPage(a Answer, cleared bool) []Refusal {
 	if !cleared || cause != causeUnknown || len(series) == 0 || s.isOfPart(series) {
 		return nil
 	}
-	return s.confirmAll(series)
+	return s.confirmAll(series, workedLater)
 }
 
 // reopen ends a hold because of a page. The end of the site's hold also ends those of its callers.
 func (v *Visit) reopen(h *subject, l level) {
-	h.hold = nil
+	v.setHold(h, causeGone, decision.Because("a page arrived after %v", time.Since(h.hold.started)))
 	if l == ofSite {
 		v.site.reopened = v.site.attempts
 	}

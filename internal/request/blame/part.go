@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/decision"
 	"github.com/proxyfleet/fleet/internal/limit"
 	"github.com/proxyfleet/fleet/internal/request/classify"
 	"github.com/proxyfleet/fleet/lease"
@@ -48,7 +49,7 @@ type sitePart struct {
 	hasSavedQuota bool
 }
 
-// These are the texts for [Config.SaveReach]: that of a limit with its reach, and that of a stated quota.
+// These are the texts for SaveReach of Config.Store: that of a limit with its reach, and that of a stated quota.
 const reachFormat, quotaFormat = "reach %x %x %t %d %q", "quota %s %t"
 
 // savedUnanswered is how stored texts spell [classify.Unanswered].
@@ -112,10 +113,9 @@ func (v *Visit) useSite(part string, now time.Time) *site {
 		return s
 	}
 	s = v.h.targets.addSite(v.target, part, now)
-	if v.h.config.LoadReach == nil {
-		return s
-	}
-	if text := v.h.config.LoadReach(v.targetName, part); text != "" {
+	s.log = decision.Recorder{Log: v.h.config.Decisions, Subject: decision.Subject{Target: v.targetName, Part: part}}
+	s.bans.log = &s.log
+	if text := v.h.config.Store.LoadReach(v.targetName, part); text != "" {
 		s.decodeReach(text)
 		v.target.decodeQuota(text)
 	}
@@ -139,8 +139,8 @@ func (v *Visit) adjustReach(a Answer, confirmed []Refusal, now time.Time) []Refu
 	case limited && !s.reach.proven && len(s.refusals) > 0:
 		s.narrow(v.scope)
 	}
-	if save := v.h.config.SaveReach; save != nil && (limited || s.sitePart != before) { // the store may have forgotten the pace meanwhile
-		save(v.targetName, s.part, s.encodeReach())
+	if limited || s.sitePart != before { // the store may have forgotten the pace meanwhile
+		v.h.config.Store.SaveReach(v.targetName, s.part, s.encodeReach())
 	}
 	return confirmed
 }
@@ -179,8 +179,8 @@ func (v *Visit) noteResource(a Answer, q lease.Quota, now time.Time) *resource {
 // saveQuota tells the store if a quota has the part without a name. A history that has forgotten that would put all requests there. A site's
 // quota outlasts a restart of the fleet. TestRestoredQuotaKeepsItsPart fails without it.
 func (v *Visit) saveQuota(r *resource) {
-	if s := v.site; r.part == "" && s.part == "" && !s.hasSavedQuota && v.h.config.SaveReach != nil {
+	if s := v.site; r.part == "" && s.part == "" && !s.hasSavedQuota {
 		s.hasSavedQuota = true
-		v.h.config.SaveReach(v.targetName, "", fmt.Sprintf(quotaFormat, r.name, r.named))
+		v.h.config.Store.SaveReach(v.targetName, "", fmt.Sprintf(quotaFormat, r.name, r.named))
 	}
 }

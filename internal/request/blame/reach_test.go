@@ -8,14 +8,19 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
+type reachStore struct {
+	noStore
+	saved map[string]string
+}
+
+func (s reachStore) LoadReach(_, part string) string { return s.saved[part] }
+func (s reachStore) SaveReach(_, part, text string)  { s.saved[part] = text }
+
 // withStore gives a crawl a history whose reaches are kept. The result replaces it with an empty one, as a restart does.
 func (c *crawl) withStore() (restart func()) {
-	saved := map[string]string{}
+	store := reachStore{saved: map[string]string{}}
 	restart = func() {
-		c.h = NewHistory(Config{
-			LoadReach: func(_, part string) string { return saved[part] },
-			SaveReach: func(_, part, text string) { saved[part] = text },
-		})
+		c.h = NewHistory(Config{Store: store})
 	}
 	restart()
 	return restart

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/decision"
 	"github.com/proxyfleet/fleet/internal/limit"
 	"github.com/proxyfleet/fleet/internal/request/classify"
 )
@@ -19,6 +20,7 @@ type site struct {
 	// id is part of the keys of its addresses and callers. They hold numbers of its attempts, so they must be forgotten with it.
 	id   digest
 	used time.Time
+	log  decision.Recorder
 
 	pages      []page        // the latest
 	reopened   int           // the value of attempts when a page has last ended its hold
@@ -38,7 +40,8 @@ type site struct {
 	interval        time.Duration // at which its last refusal has come
 	initialInterval time.Duration // that before any confirmation, which is a rule's or was learned elsewhere
 
-	standing         standing
+	bans             bans
+	steering         steering
 	belief           belief
 	assets           joinedAssets
 	canary           canary
@@ -53,9 +56,9 @@ type site struct {
 type address struct {
 	tally
 	proxy      string
-	standing   *standing     // of its site
+	bans       *bans         // of its site
 	lastPage   int           // the number at the site of its latest page
-	turn       int           // the value of standing.turns at its last turn
+	turn       int           // the value of steering.turns at its last turn
 	reported   bool          // a refusal was confirmed, and no later attempt was served
 	dropped    bool          // its latest attempt has ended without an answer
 	usual      time.Duration // 0 while unknown
@@ -93,15 +96,15 @@ func (s *site) sensitivity() limit.Doubt {
 // TestBadURLs fails without it.
 func (s *site) noteRepeats(r *refusal) {
 	for _, earlier := range s.refusals {
-		if earlier.url != r.url || earlier.cleared {
+		if earlier.url != r.url || earlier.isCleared() {
 			continue
 		}
-		r.repeated = r.repeated || !earlier.reported
+		r.repeated = r.repeated || !earlier.isReported()
 		if earlier.address == r.address {
 			continue
 		}
 		r.shared, earlier.shared = true, true
-		if !r.ofURL && !earlier.reported && s.servesMostSince(earlier) {
+		if r.ofURL != urlBlamed && !earlier.isReported() && s.servesMostSince(earlier) {
 			s.blameURL(r)
 		}
 	}
@@ -109,8 +112,15 @@ func (s *site) noteRepeats(r *refusal) {
 
 // blameURL notes that the URL of a refusal seems to be its cause.
 func (s *site) blameURL(r *refusal) {
-	r.ofURL = true
-	s.badURLs = true
+	r.judgeURL(urlBlamed)
+	s.setBadURLs(true, decision.Because("some URLs get %s through each address that was tried, while the site seems to work", answerName(r.Kind, r.Overloaded)))
+}
+
+// setBadURLs is the only function that changes badURLs.
+func (s *site) setBadURLs(bad bool, why decision.Reason) {
+	names := map[bool]string{false: "URLs cleared", true: "URLs blamed"}
+	s.log.Change(names[s.badURLs], names[bad], why)
+	s.badURLs = bad
 }
 
 // noteSpread updates widestSpan after a refusal.
@@ -123,8 +133,8 @@ func (s *site) noteSpread() {
 // clear notes that a URL was served, and returns its earlier refusals. These are cleared: their URL was not the cause.
 func (s *site) clear(url digest) (cleared []*refusal) {
 	for _, r := range s.refusals {
-		if r.url == url && !r.cleared {
-			r.cleared = true
+		if r.url == url && !r.isCleared() {
+			r.judgeURL(urlCleared)
 			cleared = append(cleared, r)
 		}
 	}
@@ -136,7 +146,9 @@ func (s *site) clear(url digest) (cleared []*refusal) {
 
 // reviewBadURLs forgets that the site has bad URLs if no refusal is blamed on one any more.
 func (s *site) reviewBadURLs() {
-	s.badURLs = s.badURLs && slices.ContainsFunc(s.refusals, func(r *refusal) bool { return r.ofURL && !r.cleared && !r.reported })
+	if s.badURLs && !slices.ContainsFunc(s.refusals, func(r *refusal) bool { return r.ofURL == urlBlamed && !r.isReported() }) {
+		s.setBadURLs(false, decision.Because("the blamed URLs have worked, or their refusals have another cause"))
+	}
 }
 
 // numbers returns the numbers of the site's refusals that meet a condition.
@@ -145,7 +157,7 @@ func (s *site) numbers(counts func(*refusal) bool) limit.Refusals {
 	for _, r := range s.refusals {
 		if counts(r) {
 			all.Numbers = append(all.Numbers, r.number[ofSite])
-		} else if r.previous > 0 && !r.unproven {
+		} else if r.previous > 0 && r.state != provisional {
 			all.Limited = append(all.Limited, limit.Span{After: r.previous, Last: r.number[ofSite]})
 		}
 	}
@@ -155,17 +167,17 @@ func (s *site) numbers(counts func(*refusal) bool) limit.Refusals {
 // confirm returns the recent refusals that are not reported yet. The next refusal of each of their addresses needs no comparison.
 func (s *site) confirm(refusals []*refusal) (all []Refusal) {
 	for _, r := range refusals {
-		if r.cleared {
+		if r.isCleared() {
 			s.asked = max(s.asked, r.RetryAfter)
 		}
 	}
 	for _, r := range refusals {
-		if r.reported {
+		if r.isReported() {
 			continue
 		}
 		confirmed := r.confirm()
 		s.debts.forgive(r)
-		if !r.cleared && s.asksMore(r) {
+		if !r.isCleared() && s.asksMore(r) {
 			confirmed.RetryAfter = 0
 		}
 		if time.Since(r.at) < max(urlMemory, confirmed.RetryAfter) { // an older one says nothing about the present pace
@@ -175,31 +187,50 @@ func (s *site) confirm(refusals []*refusal) (all []Refusal) {
 	return all
 }
 
+// confirmOne confirms a new refusal. If it was under way with a cluster, it shares the state of that.
+func (s *site) confirmOne(r *refusal) []Refusal {
+	reports := s.confirm([]*refusal{r})
+	if r.number[ofSite] <= s.confirmed && s.unprovenFrom > 0 && !s.slowdownHelped {
+		r.state = provisional
+	}
+	return reports
+}
+
 // confirmAll confirms a cluster of the whole site. Attempts that are still under way belong to it. It leaves out the denials among the 429s of a
-// limit, because sites with a limit have private URLs too.
-func (s *site) confirmAll(cluster []*refusal) []Refusal {
-	limited := slices.ContainsFunc(cluster, func(r *refusal) bool { return r.cleared && r.Kind == classify.Limited })
+// limit, because sites with a limit have private URLs too. evidence ends the reason, as in describe.
+func (s *site) confirmAll(cluster []*refusal, evidence string) []Refusal {
+	limited := slices.ContainsFunc(cluster, func(r *refusal) bool { return r.isCleared() && r.Kind == classify.Limited })
 	cluster = slices.DeleteFunc(slices.Clone(cluster), func(r *refusal) bool {
-		return r.isOfAddress() || (limited && r.Kind == classify.Forbidden && !r.cleared) // a private URL amid the 429s of a limit
+		return r.isOfAddress() || (limited && r.Kind == classify.Forbidden && !r.isCleared()) // a private URL amid the 429s of a limit
 	})
 	// If a slowdown has helped before, only the first refusal is unproven, unless that would leave no record of the site's chance.
 	trusted := s.slowdownHelped && len(cluster) < maxRefusals
+	var unproven []*refusal
 	for i, r := range cluster {
-		r.unproven = r.unproven || !r.reported && (i == 0 || !trusted)
+		if !r.isReported() && (i == 0 || !trusted) {
+			unproven = append(unproven, r)
+		}
 		if i > 0 {
 			r.previous = cluster[i-1].number[ofSite]
 		}
 	}
-	s.beginProof(cluster)
+	s.beginProof(cluster, evidence)
 	s.settled = s.attempts
 	s.confirmed = s.attempts
 	s.confirmedAt = time.Now()
 	s.widestSpan = 0
-	return s.confirm(cluster)
+	reports := s.confirm(cluster)
+	for _, r := range unproven {
+		r.state = provisional
+	}
+	return reports
 }
 
 // beginProof marks a cluster for reviewSlowdown. Two clusters without a page between them are one slowdown.
-func (s *site) beginProof(cluster []*refusal) {
+func (s *site) beginProof(cluster []*refusal, evidence string) {
+	if len(cluster) > 0 && s.unprovenFrom == 0 && !s.hasLimit() {
+		s.log.Change("no limit", "limit suspected", describe(cluster, evidence))
+	}
 	if len(cluster) > 0 && (s.unprovenFrom == 0 || s.served > s.confirmed) {
 		s.unprovenFrom = cluster[0].number[ofSite]
 	}
@@ -209,7 +240,7 @@ func (s *site) beginProof(cluster []*refusal) {
 // No address backs off for the Retry-After of a key or of a 503. TestClusters fails without it.
 func (s *site) confirmOutage(series []*refusal, ofKey bool) (all []Refusal) {
 	for _, r := range series {
-		if r.reported || r.isOfAddress() {
+		if r.isReported() || r.isOfAddress() {
 			continue
 		}
 		confirmed := r.confirm()
@@ -231,7 +262,9 @@ func (s *site) confirmOutage(series []*refusal, ofKey bool) (all []Refusal) {
 func (s *site) dismissSeries(outage bool) {
 	s.settled = s.attempts
 	for _, r := range s.series(ofSite) {
-		r.reported = r.reported || outage
+		if outage && !r.isReported() {
+			r.state = upheld
+		}
 		r.address.settled = r.address.attempts
 	}
 }
@@ -249,15 +282,20 @@ func (s *site) reviewSlowdown() {
 		return
 	}
 	inCluster := func(r *refusal) bool {
-		return r.reported && r.number[ofSite] <= s.confirmed && (r.cleared || !r.repeated)
+		return r.isReported() && r.number[ofSite] <= s.confirmed && (r.isCleared() || !r.repeated)
 	}
 	// A limit may refuse for a while after the slowdown. Chance goes on refusing, so each refusal makes the test ten times stricter.
 	if after.Attempts <= after.Refusals || limit.Slight.Excess(sampleOf(claim, ofSite, inCluster), after) <= math.Pow10(after.Refusals) {
 		return
 	}
+	if !s.slowdownHelped {
+		s.log.Change("limit suspected", "refusals ended", decision.Because("%d of the %d requests since the backoffs were refused", after.Refusals, after.Attempts))
+	}
 	s.unprovenFrom, s.slowdownHelped = 0, true
 	for _, r := range claim {
-		r.unproven = false
+		if r.state == provisional {
+			r.state = upheld
+		}
 	}
 }
 

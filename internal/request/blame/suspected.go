@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/decision"
 )
 
 // suspectTime is how long an address that gets only block pages is offered last, before it gets another request.
@@ -26,7 +28,7 @@ func (s *blockPageProxies) list(now time.Time) []string {
 
 // note applies a page through a proxy. Some sites answer blocked addresses, such as those of one country, with a page that has status 200.
 // TestProxiesWithBlockPagesAreOfferedLast fails without it.
-func (s *blockPageProxies) note(proxy string, a *address, suspected bool, now time.Time) {
+func (s *blockPageProxies) note(proxy string, a *address, suspected bool, log decision.Recorder, now time.Time) {
 	if !suspected {
 		s.good, a.blockPages = now, 0
 		delete(s.until, proxy)
@@ -37,6 +39,9 @@ func (s *blockPageProxies) note(proxy string, a *address, suspected bool, now ti
 	}
 	a.blockPages++
 	if s.doubts(a, now) && len(s.until) < 2*maxSuspects {
+		if s.until[proxy].IsZero() {
+			log.ChangeAddress(proxy, "in use", "used last", decision.Because("an address got %d pages in a row that look like block pages, while others got good ones", a.blockPages))
+		}
 		s.until[proxy] = now.Add(suspectTime)
 	}
 }

@@ -60,7 +60,7 @@ type Visit struct {
 
 func (v *Visit) address(proxy string, now time.Time) *address {
 	a := fetch(&v.h.addresses, proxyKey{proxy, v.site.id}, now)
-	a.proxy, a.standing = proxy, &v.site.standing
+	a.proxy, a.bans = proxy, &v.site.bans
 	return a
 }
 
@@ -219,7 +219,7 @@ func (v *Visit) Begin(proxy string, rotating bool) (n Number, patience time.Dura
 	if !rotating { // its next exit is another one, so there is nothing to compare
 		v.site.attempts++
 		a.attempts++
-		v.site.standing.takeTurn(a)
+		v.site.steering.takeTurn(a)
 		v.who.attempts++
 		n = Number{v.site.attempts, a.attempts, v.who.attempts}
 		if s := v.site; now.Sub(s.confirmedAt) < firstHold { // the new pace holds only from an address's next request on
@@ -283,5 +283,5 @@ func (v *Visit) Retried(kind classify.Kind, retries int, waited time.Duration, c
 func (v *Visit) Looked(proxy string, suspected bool) {
 	now := v.lock()
 	defer v.unlock()
-	v.site.blockPageProxies.note(proxy, v.address(proxy, now), suspected, now)
+	v.site.blockPageProxies.note(proxy, v.address(proxy, now), suspected, v.site.log, now)
 }

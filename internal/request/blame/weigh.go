@@ -91,7 +91,7 @@ func (v *Visit) Weigh(a Answer) Verdict {
 	}
 	r := v.addRefusal(a, now)
 	verdict = v.noteRefusal(r, a, now)
-	verdict.Inconclusive = (v.site.isUnproven(r) || v.site.isAmongLimited(r)) && !v.Session
+	verdict.Inconclusive = (v.site.bans.excuseURL(r, v.site.served) || v.site.isAmongLimited(r)) && !v.Session
 	verdict.Confirmed = v.adjustReach(a, verdict.Confirmed, now)
 	verdict.Compared = v.decides(a, now)
 	return verdict
@@ -104,9 +104,7 @@ func (v *Visit) followsLoad(a Answer, now time.Time) bool {
 	at.dropped = dropped
 	if shown { // a later limit must not pass for the same chance
 		s.refusals = slices.DeleteFunc(s.refusals, func(r *refusal) bool { return r.Kind == classify.Unanswered })
-	}
-	if shown && v.h.config.Unlearn != nil {
-		v.h.config.Unlearn(v.targetName, s.part)
+		v.h.config.Store.Unlearn(v.targetName, s.part)
 	}
 	return a.Shed && (!dropped || !s.drops.Flaky())
 }
@@ -144,19 +142,17 @@ func (v *Visit) notePage(a Answer, now time.Time) []Refusal {
 		cleared = s.clear(v.url)
 	}
 	s.waitHelped = s.waitHelped || (len(cleared) > 0 && now.Sub(cleared[0].at) > minPause)
-	confirmed := s.endPause(cleared)
+	confirmed := s.endPause(cleared, now)
 	v.reviewCanary(cleared, now)
 	confirmed = append(confirmed, v.addRetryAfter(cleared, now)...)
 	confirmed = append(confirmed, v.endHoldAfterPage(a, len(cleared) > 0)...)
-	s.standing.noteAnswer(at, false)
-	s.standing.lasting.notePage(at)
-	s.standing.notePage(at, cleared, s.series(ofSite))
+	s.bans.notePage(at, cleared, s.series(ofSite))
 	v.countPage(at, a.Number)
 	s.totals.addPage(cleared)
 	s.reviewSlowdown()
 	needless := s.caution.notePage(at, now)
-	if needless && v.h.config.EndCaution != nil {
-		v.h.config.EndCaution(v.targetName, s.part)
+	if needless {
+		v.h.config.Store.EndCaution(v.targetName, s.part)
 	}
 	for _, r := range cleared {
 		confirmed = append(confirmed, s.compare(r, v.who)...)
@@ -172,7 +168,7 @@ func (v *Visit) addRetryAfter(cleared []*refusal, now time.Time) (again []Refusa
 		return nil
 	}
 	for _, r := range cleared {
-		if r.reported && !r.Overloaded && s.asksMore(r) && now.Sub(r.at) < r.RetryAfter/2 {
+		if r.isReported() && !r.Overloaded && s.asksMore(r) && now.Sub(r.at) < r.RetryAfter/2 {
 			s.asked = r.RetryAfter
 			again = append(again, r.report())
 		}
@@ -185,7 +181,7 @@ func (v *Visit) countPage(at *address, n Number) {
 	s, c := v.site, v.who
 	if n[ofAddress] > at.settled && at.reported { // the address is served again after its backoff
 		at.reported = false
-		s.standing.returned++
+		s.bans.noteReturned()
 	}
 	s.served = max(s.served, n[ofSite])
 	at.served = max(at.served, n[ofAddress])
@@ -205,14 +201,14 @@ func (v *Visit) addRefusal(a Answer, now time.Time) *refusal {
 		scope:   v.scope, url: v.url, number: a.Number, at: now, address: at,
 	}
 	r.Part = s.part
-	s.standing.noteAnswer(at, true)
-	r.lasting = s.hasLastingBlock(at, now)
-	s.standing.lasting.noteRefusal(r)
-	r.again = len(at.series(ofAddress)) > 0
-	r.banned = s.seemsBanned(at)
+	s.bans.noteRefusal(r, s.served)
 	r.Inferred = v.isInferred(a)
-	r.cleared = a.Final && a.Kind == classify.Limited && !r.Inferred
-	r.believable = v.isBelievable(a) && !r.repeatsBan()
+	if a.Final && a.Kind == classify.Limited && !r.Inferred {
+		r.ofURL = urlCleared
+	}
+	if v.isBelievable(a) && !s.bans.isRepeatedBy(r) {
+		r.wait = mayWait
+	}
 	r.keepsSession = v.keepsSession(r)
 	if v.Session && r.Inferred && a.isTooMany() { // the bar outlasts any hold, and a session does not move for one URL
 		r.retries = maxRetries
@@ -256,12 +252,12 @@ func (v *Visit) noteRefusal(r *refusal, a Answer, now time.Time) (verdict Verdic
 	}
 	excused := now.Before(s.excused) || now.Before(v.who.excused)
 	verdict.Confirmed = v.confirmOrCompare(r, a, excused)
-	mayWait, refuted := v.h.hosts.get(v.host^v.target.id, now) && !v.needsFallback(a), s.refutes(r, now)
-	if mayWait && !excused {
-		v.beginHoldIfDue(refuted, now)
+	mayHold, pauseFailed := v.h.hosts.get(v.host^v.target.id, now) && !v.needsFallback(a), s.refutes(r, now)
+	if mayHold && !excused {
+		v.beginHoldIfDue(pauseFailed, now)
 	}
 	h, _ := v.holding()
-	verdict.Held = h != nil || (mayWait && s.believe(r, v.begun, now))
+	verdict.Held = h != nil || (mayHold && s.believe(r, v.begun, now))
 	return verdict
 }
 
@@ -276,8 +272,7 @@ func (v *Visit) confirmOrCompare(r *refusal, a Answer, excused bool) []Refusal {
 	cautious := !known && !excused && s.nearsBan(r)
 	s.caution.slowed = s.caution.slowed || cautious
 	if known || cautious {
-		r.unproven = a.Number[ofSite] <= s.confirmed && s.unprovenFrom > 0 && !s.slowdownHelped
-		return s.confirm([]*refusal{r})
+		return s.confirmOne(r)
 	}
 	return s.compare(r, v.who)
 }

@@ -58,7 +58,8 @@ func NewClient(store lease.Store, report Reporter, log *slog.Logger) *Client {
 // contentOf returns what a slot holds: a [*protocol.Queue], or else a [*blame.History], which it creates if necessary.
 func (c *Client) contentOf(s *shared.Slot) any {
 	return s.Content(func() any {
-		return blame.NewHistory(blame.Config{LoadReach: s.LoadReach, SaveReach: s.SaveReach, EndCaution: s.EndCaution, Unlearn: s.Unlearn, Logger: c.log})
+		s.Decisions.UseLogger(c.log)
+		return blame.NewHistory(blame.Config{Store: s.Blame, Decisions: &s.Decisions, Logger: c.log})
 	})
 }
 

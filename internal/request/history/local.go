@@ -60,8 +60,8 @@ func (v *local) Open(context.Context, Next) Opening {
 	case !v.keys.Session:
 		v.follows = cmp.Or(v.follows, v.visit.Follows(v.keys.Location)) // a client may repeat its call
 		o.Follows = v.follows
-	case v.slot.Repeat != nil:
-		o.Repeat = lease.Repeat(v.slot.Repeat(v.keys.Target))
+	case v.slot.Visit != nil:
+		o.Repeat = lease.Repeat(v.slot.Visit.Repeat(v.keys.Target))
 	}
 	return o
 }
@@ -190,7 +190,7 @@ func (v *local) RetryAdvice(_ context.Context, kind classify.Kind) RetryAdvice {
 
 // hasNewSession returns RetryAdvice.NewSession. The caller holds v.mu.
 func (v *local) hasNewSession() bool {
-	return v.keys.Session && v.slot.NewSession != nil && len(v.attempts) > 0 && v.slot.NewSession(v.attempts[len(v.attempts)-1].lease)
+	return v.keys.Session && v.slot.Visit != nil && len(v.attempts) > 0 && v.slot.Visit.HasNewSession(v.attempts[len(v.attempts)-1].lease)
 }
 
 // patience returns the time that Begin would return for a proxy whose speed is unknown.

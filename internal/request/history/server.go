@@ -110,10 +110,10 @@ func (s *Server) applyAll(ctx context.Context, owner string, events []protocol.E
 // sync waits until the notices among some events are durable.
 func (s *Server) sync(ctx context.Context, events []protocol.Event) error {
 	_, slot := s.client.inProcess()
-	if slot.Sync == nil || !slices.ContainsFunc(events, func(ev protocol.Event) bool { return ev.Notice != nil }) {
+	if slot.Server == nil || !slices.ContainsFunc(events, func(ev protocol.Event) bool { return ev.Notice != nil }) {
 		return nil
 	}
-	return slot.Sync(ctx)
+	return slot.Server.Sync(ctx)
 }
 
 // admit begins an attempt within a lease if nothing holds it back. Otherwise the client asks the store itself, and learns why.

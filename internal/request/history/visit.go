@@ -127,7 +127,7 @@ type RetryAdvice struct {
 	Bars       []blame.Bar
 	QuotaReset time.Duration
 	Usual      time.Duration
-	// NewSession is the result of NewSession in [shared.Slot], for the last attempt.
+	// NewSession is the result of HasNewSession in [shared.VisitStore], for the last attempt.
 	NewSession bool
 }
 

@@ -35,7 +35,7 @@ type sessionKey struct{}
 
 // newFleet returns a fleet whose proxies work until ctx ends. The log may be nil.
 func newFleet(ctx context.Context, t *testing.T, s *site, log lease.Log) *fleet {
-	config := lease.Config{Log: log, RandomStart: true}
+	config := lease.Config{Log: log, RandomStart: true, Logger: s.decisionLogger()}
 	if s.signs != (lease.Signs{}) {
 		config.Targets = []lease.Rule{{Name: "*", Blocked: s.signs}}
 	}

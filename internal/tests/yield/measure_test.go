@@ -20,7 +20,7 @@ var (
 	seed  = flag.Int("seed", 1, "the first seed of each named crawl")
 	seeds = flag.Int("seeds", 5, "the number of seeds of each named crawl")
 	goals = flag.Bool("goals", false, "fails on each crawl that misses its goal, also on the known gaps")
-	trace = flag.Bool("trace", false, "logs the fleet's requests, reports and paces")
+	trace = flag.Bool("trace", false, "logs the fleet's requests, reports, decisions and paces")
 )
 
 // economize begins a test. Heaps are small, so rarer collections save time. So does a single thread, because in virtual time
@@ -93,6 +93,7 @@ func withDomainBackoff(t *testing.T, s *site) result {
 }
 
 func withFleet(t *testing.T, s *site) result {
+	defer s.printDecisions()
 	if s.gateway {
 		return withGateway(t, s)
 	}

@@ -161,8 +161,9 @@ func firstOf(all ...behaviour) behaviour {
 // site plays the sites and proxies of a crawl, for one mode.
 type site struct {
 	*crawl
-	began time.Time
-	trace io.Writer
+	began          time.Time
+	trace          io.Writer
+	keepsDecisions bool
 
 	mu             sync.Mutex
 	asked          map[string]int
@@ -172,6 +173,7 @@ type site struct {
 	paid           int                        // bytes of the answers through fallback proxies
 	served         map[string][]time.Duration // when, by host
 	posted         map[string]int             // by postHeader
+	decisions      []decided
 }
 
 type firewallRule struct {

@@ -166,7 +166,6 @@ func (a *address) restart(sent time.Time, blocked time.Duration) {
 	a.addPage(sent)
 	a.sent = sent
 	a.unblocked = sent
-	a.block = nil
 	a.lessonsLeft = lessonsPerRefusal
 }
 

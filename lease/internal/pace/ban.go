@@ -1,6 +1,10 @@
 package pace
 
-import "time"
+import (
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/decision"
+)
 
 const (
 	// banAfter is the time after which a block that no backoff has cured is taken for a ban.
@@ -23,6 +27,10 @@ const (
 	// harshLimit bans at the first excess. It hits many addresses at about the same count, and the others must stay slow.
 	harshLimit
 )
+
+func (b blocking) String() string {
+	return [...]string{"blocks unclear", "blocks end", "bans at any pace", "limit may ban"}[b]
+}
 
 // bans tells the bans of single addresses from those of a limit.
 type bans struct {
@@ -65,7 +73,7 @@ func (s *site) joinWave(a *address) {
 	b.wave.busiest = b.wave.busiest || a.cycle.pages >= b.most
 	a.block.wave = b.wave
 	if b.kind == singleBans && b.wave.size >= s.mediumWave() {
-		b.kind = unknownBlocks
+		s.setBlocking(unknownBlocks, decision.Because("%d addresses were refused in one wave", b.wave.size))
 	}
 }
 
@@ -75,6 +83,9 @@ func (s *site) beginWave() {
 		s.bans.restored = false
 		s.bans.allReturned = false
 		if s.bans.kind == curedBlocks {
+			why := decision.Because("the pace of the last limit has ended")
+			s.setBlocking(unknownBlocks, why)
+			s.setBanScout(nil, why)
 			s.bans = bans{most: s.bans.most}
 		}
 	}
@@ -92,38 +103,43 @@ func (s *site) judgeBan(a *address, now time.Time) {
 		return
 	}
 	a.block.wave = nil
+	s.log.ChangeAddress(a.proxy, "backoff", "still refused", decision.Because("an address has had no page for %v, outside of an outage", now.Sub(a.block.began)))
 	switch {
 	case b.kind == singleBans:
 		b.cured = 0
 	case b.kind != unknownBlocks:
 	case w.size >= s.largeWave() && a.served:
-		b.kind = harshLimit
+		s.setBlocking(harshLimit, decision.Because("%d of %d addresses were refused in one wave, and a backoff did not help; the pace may be the cause", w.size, len(s.addresses)))
 	case max(w.size, b.wave.size) < s.smallWave() && !w.busiest && !b.restored && !b.test.failed:
-		s.acceptBans(now)
+		s.acceptBans(decision.Because("an address stays refused, while busier ones are served"), now)
 	}
 }
 
 // acceptBans undoes the slowdowns, because the site bans at any pace.
-func (s *site) acceptBans(now time.Time) {
-	s.bans.kind = singleBans
+func (s *site) acceptBans(why decision.Reason, now time.Time) {
+	next := s.bans.test.accepted(now)
+	s.setBanScout(nil, why)
+	s.setBlocking(singleBans, why)
 	s.bans.cured = 0
-	s.bans.test = s.bans.test.accepted(now)
-	s.unlearn(now)
+	s.bans.test = next
+	s.unlearn(decision.Because("the bans do not follow the pace"), now)
 }
 
 // endBlock takes a block that a page has ended. A short one may be chance, so it takes several of those to show a limit. A site
 // with a rate limit serves an address again after its backoff.
 //
 // TestANetworkDoesNotSlowOtherAddresses fails without this.
-func (b *bans) endBlock(ended *block) {
+func (s *site) endBlock(ended *block) {
+	b := &s.bans
 	if b.test.endBlock(ended) && ended.explained { // TestBlocksThatEndGetNoScoutForBans of internal/tests/yield fails without this.
 		b.allReturned = true
 	}
 	if !ended.explained || ended.wave == nil {
+		s.setBanScout(nil, decision.Because("a refused address was served again"))
 		b.test = banTest{}
 	}
 	if ended.wave == nil { // The block was taken for a ban.
-		b.kind = curedBlocks
+		s.setBlocking(curedBlocks, decision.Because("an address that seemed banned was served again"))
 		return
 	}
 	if ended.explained {
@@ -131,7 +147,7 @@ func (b *bans) endBlock(ended *block) {
 	}
 	b.cured++
 	if b.cured >= curesOfALimit {
-		b.kind = curedBlocks
+		s.setBlocking(curedBlocks, decision.Because("%d refused addresses were served again after a backoff", b.cured))
 	} else {
 		ended.wave.size--
 	}

@@ -3,6 +3,8 @@ package pace
 import (
 	"cmp"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/decision"
 )
 
 const (
@@ -107,9 +109,8 @@ func (t *banTest) endBlock(ended *block) bool {
 	return t.blocked == 0
 }
 
-// fail ends the run of a scout that is refused.
+// fail begins the pause after a scout that was refused.
 func (t *banTest) fail(now time.Time) {
-	t.scout = nil
 	t.failed = true
 	t.further = 0
 	t.pause = min(max(pauseFactor*t.pause, firstBanPause), TTL)
@@ -139,7 +140,9 @@ func (t *banTest) concurrency() int { return 1 + t.fetched/pauseFactor }
 func (s *site) classifyBlock(a *address, v Attempt) (known bool) {
 	switch t := &s.bans.test; {
 	case a == t.scout:
-		s.bans.kind = harshLimit
+		why := decision.Because("the scout was refused after %v at full speed, so the slowdown stays", decision.N(t.fetched, "page"))
+		s.setBanScout(nil, why)
+		s.setBlocking(harshLimit, why)
 		t.fail(v.Now)
 	case !s.shuns(a) && !t.covers(a, v.Now):
 		t.beginBlock(a, v.Now)
@@ -157,11 +160,11 @@ func (s *site) advanceBanTest(a *address, v Attempt) {
 	case a == t.scout:
 		t.fetched++
 		if t.hasPassed(v.Now) {
-			s.acceptBans(v.Now)
+			s.acceptBans(decision.Because("one address fetched %d pages at full speed without a refusal", t.fetched), v.Now)
 		}
 	case t.due.IsZero(), v.Now.Before(t.due), t.scout != nil && v.Now.Sub(t.scout.sent) < time.Minute:
 	case s.needsBanTest() && !v.Session && a.block == nil && a.learner.interval() > 0:
-		t.scout = a
+		s.setBanScout(a, decision.Because("one address runs at full speed, to test whether the pace has caused %v", decision.N(t.blocked, "block")))
 		t.since = v.Now
 		t.fetched = 0
 	}

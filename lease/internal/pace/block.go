@@ -1,6 +1,10 @@
 package pace
 
-import "time"
+import (
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/decision"
+)
 
 const (
 	// firstBackoff follows a refusal without Retry-After. It doubles with each one in a row.
@@ -195,7 +199,7 @@ func (s *site) reopen(v Attempt) (lasted bool) {
 		return true
 	}
 	if s.slowdowns == 0 { // The refusals that have suggested it were those of the outage.
-		s.concurrency = concurrency{}
+		s.concurrency.forget(s.log, decision.Because("an outage explains the refusals"))
 	}
 	next, teaches := s.lessonOf(o, v.Sent)
 	teaches = teaches && !o.isUnrelated(s.period.began)
@@ -206,6 +210,7 @@ func (s *site) reopen(v Attempt) (lasted bool) {
 		l.final = false
 		l.void = false
 		l.forAll = true
+		l.why = decision.Because("all addresses were refused for %v after %v, which may be a limit", o.length(), decision.N(s.periodPages, "page"))
 		if o.length() >= minBlock {
 			s.usualBlock = o.length()
 		}

@@ -3,6 +3,8 @@ package pace
 import (
 	"math"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/decision"
 )
 
 // concurrency is a limit on the requests that an address has in flight. It shows in refusals that come as soon as requests overlap, and
@@ -17,23 +19,32 @@ type concurrency struct {
 // the connections of an address, as nginx's limit_conn does.
 //
 // TestIdleLeaseOfSessionDoesNotFillLearnedConcurrency of package lease fails without this.
-func (c *concurrency) refuse(a *address, v Attempt, r Refusal, first bool) {
+func (c *concurrency) refuse(a *address, v Attempt, r Refusal, first bool, log decision.Recorder) {
 	switch {
 	case c.since.IsZero() && first && r.Confirmed && a.cycle.pagesBefore(v.Sent) <= pauseFactor*(v.Concurrent+1):
-		c.most, c.since = max(int(math.Round(ratio(a.cycle.busy, max(a.cycle.last, 1)))), 1), v.Now // The target has served so many concurrently.
-		c.check(v)
+		c.since = v.Now
+		if v.Concurrent > 0 {
+			served := max(int(math.Round(ratio(a.cycle.busy, max(a.cycle.last, 1)))), 1)
+			c.set(served, log, decision.Because("an address was refused early, with %d requests in flight", v.Concurrent+1))
+		}
 	case v.Sent.After(c.since):
-		c.most = 0
+		c.set(0, log, decision.Because("the refusals go on with fewer requests in flight"))
 	default:
-		c.check(v)
+		c.check(v, log)
 	}
 }
 
 // check ends the limit if a request was refused that was alone. A site that limits only concurrent requests serves a single one.
-func (c *concurrency) check(v Attempt) {
+func (c *concurrency) check(v Attempt, log decision.Recorder) {
 	if v.Concurrent == 0 {
-		c.most = 0
+		c.set(0, log, decision.Because("a request was refused although it was the only one of its address"))
 	}
+}
+
+// forget ends the limit, and allows it to be learned again.
+func (c *concurrency) forget(log decision.Recorder, why decision.Reason) {
+	c.set(0, log, why)
+	c.since = time.Time{}
 }
 
 // next returns the limit that a scout tries.

@@ -14,6 +14,11 @@ const (
 	kindCount
 )
 
+// String names the answer for people.
+func (k RefusalKind) String() string {
+	return [...]string{"429", "503", "no answer", "403 or a block page"}[k]
+}
+
 // refusalKinds has the time at which a limit of a target has last given each answer. An unrelated refusal belongs to another event, and
 // says nothing about the pace: where a limit answers with 429, any other status may be a restart, and anywhere silence may be a pause
 // of the proxy. It shows a limit only if it follows the load, and so comes again soon, or if the status lasts while others are served.

@@ -3,6 +3,8 @@ package pace
 import (
 	"cmp"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/decision"
 )
 
 // An address follows lessonsPerRefusal lessons at first, and as many after each refusal of its own.
@@ -16,6 +18,7 @@ type lesson struct {
 	at      time.Duration // the interval that was refused
 	time    time.Time
 	proxy   string
+	why     decision.Reason
 	// It holds only for the moment until a page shows that there is no outage. It is then final, or else void.
 	final, void bool
 	forAll      bool // all addresses were refused
@@ -25,7 +28,7 @@ type lesson struct {
 // addresses.
 //
 // TestBansAtOneCountKeepTheOthersSlow fails without this.
-func (s *site) teach(a *address, l learner, v Attempt) {
+func (s *site) teach(a *address, l learner, v Attempt, why decision.Reason) {
 	last := s.lesson
 	if !last.void && (v.Sent.Before(last.time.Add(firstBackoff)) || !last.final && last.number > 0) {
 		return
@@ -38,8 +41,9 @@ func (s *site) teach(a *address, l learner, v Attempt) {
 			s.follow(other)
 		}
 	}
-	s.lesson = lesson{learner: l, number: last.number + 1, burst: cmp.Or(a.burst, a.cycle.pages), at: a.gap, time: v.Now, proxy: a.proxy}
-	a.lesson, s.scout.address = s.lesson.number, nil
+	s.lesson = lesson{learner: l, number: last.number + 1, burst: cmp.Or(a.burst, a.cycle.pages), at: a.gap, time: v.Now, proxy: a.proxy, why: why}
+	a.lesson = s.lesson.number
+	s.setScout(nil, decision.Because("another address was refused"))
 }
 
 // settle makes the lesson final.
@@ -50,11 +54,11 @@ func (s *site) settle(now time.Time) {
 		return
 	}
 	if fresh := s.fresh.interval(); fresh == 0 || l.forAll || scale(fresh, alike) > l.at && fresh < l.learner.start {
-		s.fresh = l.learner
+		s.setPace(l.learner, l.why)
 	}
 	// The address that has set the pace for new ones may have been slowed since. Far too quick a pace would get them all refused.
 	if a := s.fastest(); a != nil && a.interval() > pauseFactor*s.fresh.interval() {
-		s.fresh = a.learned()
+		s.setPace(a.learned(), decision.Because("each address has been slowed to that pace or more"))
 	}
 	if s.bans.kind == harshLimit { // An address would not survive a refusal of its own, so it follows every lesson.
 		for _, a := range s.addresses {
@@ -63,7 +67,7 @@ func (s *site) settle(now time.Time) {
 	}
 	s.refusedAt, s.slowed = l.at, l.time
 	s.slowdowns++
-	s.scout.postpone(now)
+	s.postponeScout(decision.Because("another address was refused"), now)
 	s.saveBlocked(now)
 }
 
@@ -155,7 +159,7 @@ func (t *Table) Tolerate(target string, now time.Time) {
 	}
 	s.tolerant = true
 	s.scout.cheap = true
-	s.leavePaces(now)
+	s.leavePaces(decision.Because("the site does not ban for repeated refusals"), now)
 }
 
 // Unlearn takes the news that proxies have caused the silence of a target. It undoes the slowdowns, unless the target has refused in other ways.
@@ -163,18 +167,19 @@ func (t *Table) Tolerate(target string, now time.Time) {
 // TestStalls/flaky-tunnels of internal/tests/yield fails without this.
 func (t *Table) Unlearn(target string, now time.Time) {
 	if s := t.sites[target]; s != nil && s.isLimiting && s.refusalKinds == (refusalKinds{Silent: s.refusalKinds[Silent]}) {
-		s.unlearn(now)
+		s.unlearn(decision.Because("as many requests get no answer at a slow pace, so the proxies are flaky"), now)
 	}
 }
 
 // unlearn undoes all slowdowns. A site that bans single addresses, or whose backend fails, refuses as much at a slower pace.
 //
 // TestSlowdownsEndWithTheErrorsOfABackend fails without this.
-func (s *site) unlearn(now time.Time) {
-	s.fresh = learner{}
+func (s *site) unlearn(why decision.Reason, now time.Time) {
+	s.setPace(learner{}, why)
 	s.lesson = lesson{number: s.lesson.number, final: true, void: true}
+	s.setScout(nil, why)
 	s.scout = scout{}
-	s.concurrency = concurrency{}
+	s.concurrency.forget(s.log, why)
 	s.slowdowns = 0
 	s.usualBlock = 0
 	for _, a := range s.addresses {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/decision"
 	"github.com/proxyfleet/fleet/internal/limit"
 )
 
@@ -21,6 +22,9 @@ type Stated struct {
 //
 // TestSecondQuotaSpacesRequests fails without this.
 func (s *site) noteQuota(a *address, v Attempt, q Stated) {
+	if q.Limit > 0 && s.stated.Limit == 0 {
+		s.log.Change("no quota", "quota", decision.Because("the site states a quota of %v", decision.N(q.Limit, "request")))
+	}
 	if q.Limit > 0 {
 		s.stated, s.statedAt = q, v.Now
 	}
@@ -64,6 +68,7 @@ func (t *Table) Spent(v Attempt, q Stated) (believed bool) {
 		return false
 	}
 	a := s.address(v)
+	s.log.ChangeAddress(a.proxy, "in use", "quota spent", decision.Because("the site states that its quota of %d is spent for %v", q.Limit, q.Reset))
 	if !q.Shared {
 		a.quota.Spend(q.Limit, q.Reset, v.Now)
 		a.derived = false
@@ -71,7 +76,7 @@ func (t *Table) Spent(v Attempt, q Stated) (believed bool) {
 	s.quotasTested = v.Now.Add(max(TTL, q.Reset))
 	if a == s.scout.address {
 		s.scout.refused = true
-		s.scout.postpone(v.Now)
+		s.postponeScout(decision.Because("the site enforces its quota"), v.Now)
 	}
 	return true
 }
@@ -170,6 +175,7 @@ func (a *address) deriveQuota() {
 //
 // TestAQuotaThatDoesNotBindHoldsNoProxyBack of package lease fails without this.
 func (s *site) dropQuotas(now time.Time) {
+	s.log.Change("quota", "quota ignored", decision.Because("the site serves more than its quota"))
 	s.quotasFrom = now.Add(TTL)
 	for _, a := range s.addresses {
 		a.quota, a.derived = limit.Quota{}, false

@@ -1,6 +1,10 @@
 package pace
 
-import "time"
+import (
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/decision"
+)
 
 const (
 	// manyRelapses show that a slowdown has not helped.
@@ -39,7 +43,7 @@ func (s *site) undoIfFutile(now time.Time) {
 	}
 	if n.count >= manyRelapses && s.tolerant {
 		n.undone++
-		s.unlearn(now)
+		s.unlearn(decision.Because("503s went on after %d slowdowns and have now ended, as when a backend fails", n.count), now)
 	}
 	n.count /= 2
 }

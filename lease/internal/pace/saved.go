@@ -1,6 +1,10 @@
 package pace
 
-import "time"
+import (
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/decision"
+)
 
 const (
 	// saveInterval is the least time between two saves of a pace that only pages have changed.
@@ -63,9 +67,11 @@ func (t *Table) Restore(saved Saved) {
 	s.refusedAt = l.edge
 	s.bans.restored = s.bans.restored || l.start > 0
 	if saved.Proxy == "" {
-		s.fresh, s.saved = l, saved.At
+		why := decision.Because("an earlier run has learned this pace")
+		s.setPace(l, why)
+		s.saved = saved.At
 		s.reach = saved.Reach
-		s.scout.postpone(saved.At)
+		s.postponeScout(why, saved.At)
 		return
 	}
 	a := s.address(Attempt{Pair: saved.Pair, Now: saved.At})

@@ -1,6 +1,10 @@
 package pace
 
-import "time"
+import (
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/decision"
+)
 
 // The least time between two scouts, and the longest where a refusal is cheap.
 const minScoutPause, cheapScoutPause = 15 * time.Second, 30 * time.Second
@@ -17,12 +21,14 @@ type scout struct {
 	first, due time.Time // when the target first held a request back, and when the next address may run ahead
 }
 
-// postpone ends the run. The longer a limit has held, the longer it takes until the next one.
-func (c *scout) postpone(now time.Time) {
+// postponeScout ends the run. The longer a limit has held, the longer it takes until the next one.
+func (s *site) postponeScout(why decision.Reason, now time.Time) {
+	s.setScout(nil, why)
+	c := &s.scout
 	if c.first.IsZero() {
 		c.first = now
 	}
-	c.address, c.due = nil, now.Add(max(c.pause(now), c.due.Sub(now)))
+	c.due = now.Add(max(c.pause(now), c.due.Sub(now)))
 }
 
 // pause returns the time until the next run. It grows, because a site that has kept its limit for long will probably keep it, and
@@ -53,15 +59,15 @@ func (s *site) advanceScout(a *address, v Attempt) {
 	switch c := &s.scout; {
 	case c.address == a && a.quota.Left(v.Now) < 0:
 		s.dropQuotas(v.Now)
-		c.postpone(v.Now)
+		s.postponeScout(decision.Because("the scout was served beyond the quota"), v.Now)
 	case c.address == a:
 		c.pages++
 		if s.hasPassed(a, v.Now) {
-			s.leavePaces(v.Now)
+			s.leavePaces(decision.Because("one address fetched %d pages ahead of the pace without a refusal", c.pages), v.Now)
 		}
 	case c.address != nil && v.Now.Sub(c.address.sent) < TTL/4, v.Now.Before(c.due):
 	case s.mayScout(a, v):
-		c.address = a
+		s.setScout(a, decision.Because("one address runs ahead, to test whether the limit still holds"))
 		c.since = v.Now
 		c.pages = 0
 	}
@@ -91,15 +97,16 @@ func (s *site) hasPassed(a *address, now time.Time) bool {
 }
 
 // leavePaces lets all addresses leave their pace behind. A site that serves the scout has raised its limit for all of them.
-func (s *site) leavePaces(now time.Time) {
-	s.fresh, s.concurrency.most = s.fresh.hurried(), s.concurrency.next()
+func (s *site) leavePaces(why decision.Reason, now time.Time) {
+	s.setPace(s.fresh.hurried(), why)
+	s.concurrency.set(s.concurrency.next(), s.log, why)
 	for _, a := range s.addresses {
 		s.follow(a)
 		a.learner = a.learner.hurried()
 		a.mean = mean{} // The old limit says nothing about the next.
 		a.cycle = cycle{}
 	}
-	s.scout.postpone(now)
+	s.postponeScout(why, now)
 }
 
 // scoutInterval returns the interval of the scout. It asks for one request beyond a quota that is not tested yet. It spends a stated

@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"container/list"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/decision"
 )
 
 // site is what is known about one target.
 type site struct {
 	table        *Table
 	target       string
+	log          decision.Recorder
 	element      *list.Element
 	reported     time.Time // the time of its latest attempt
 	isLimiting   bool      // it has refused a request or stated a quota, and is in Table.limiting
@@ -99,11 +102,12 @@ func (s *site) forgetUnused(now time.Time) {
 }
 
 func (s *site) drop(a *address) {
+	why := decision.Because("its address is out of use")
 	if s.scout.address == a {
-		s.scout.address = nil
+		s.setScout(nil, why)
 	}
 	if s.bans.test.scout == a {
-		s.bans.test.scout = nil
+		s.setBanScout(nil, why)
 	}
 	a.learner, a.block = learner{}, nil
 	s.count(a)
@@ -235,7 +239,7 @@ func (s *site) serve(a *address, v Attempt, q Stated) (reopened bool) {
 	}
 	gap := s.note(v.Sent)
 	if !a.served { // In a large fleet, addresses may never get a second page.
-		s.fresh = s.fresh.served(gap, v.Configured)
+		s.shortenPace(s.fresh.served(gap, v.Configured))
 	}
 	s.served = v.Now
 	if v.Sent.After(s.accepted) {
@@ -285,7 +289,7 @@ func (s *site) speedUp(a *address, v Attempt) {
 	}
 	a.learner = a.learner.served(progress, v.Configured)
 	if a.learner.interval() < s.fresh.interval() {
-		s.fresh = a.learner
+		s.shortenPace(a.learner)
 	}
 }
 
@@ -313,11 +317,12 @@ func (s *site) recover(a *address, v Attempt) {
 		length = 0
 	}
 	s.adoptAfterBlock(a, v, length)
-	s.bans.endBlock(b)
+	s.endBlock(b)
 	s.refusalKinds.endBlock(a, length, v.Now)
 	s.tolerant = s.tolerant || s.hasTolerated(a, length)
 	s.scout.cheap = s.tolerant && b.confirmed && !a.derived
 	a.restart(v.Sent, length)
+	s.setBlock(a, nil, decision.Because("a refused address was served again after %v", v.Sent.Sub(b.began)))
 	s.save(a, v.Now)
 }
 
@@ -329,6 +334,7 @@ func (s *site) adoptAfterBlock(a *address, v Attempt, length time.Duration) {
 	case b.excused && length == 0 && s.affordsRefusal(a, v.Now): // The address keeps its pace.
 	case s.showsQuota(a, v.Now):
 		a.deriveQuota()
+		s.log.ChangeAddress(a.proxy, "paced", "quota", decision.Because("the Retry-After suggests a quota of %v in %v", decision.N(a.quota.Limit, "request"), a.quota.Window))
 		s.slowdowns++
 	case !a.served && s.lesson.learner.start > b.next.start: // The others have learned more meanwhile.
 		a.adopt(s.lesson.learner)
@@ -359,7 +365,7 @@ func (s *site) learnFromBlock(a *address, length time.Duration, v Attempt) {
 	a.derived = false
 	s.usualBlock = scale(length, 1/minSlowdown) // It is a little short, so that it shrinks until a request finds the block again.
 	if s.lesson.proxy == a.proxy && !doubted {
-		s.teach(a, next, v)
+		s.teach(a, next, v, decision.Because("an address was blocked for %v after %v", length, decision.N(a.cycle.pages, "page")))
 		s.settle(v.Now)
 	}
 }
@@ -417,7 +423,7 @@ func (s *site) mayBePause(a *address, now time.Time) bool {
 // slowDown begins the block of an address. unrelated is the result of refusalKinds.isUnrelated.
 func (s *site) slowDown(a *address, v Attempt, r Refusal, unrelated bool) {
 	s.noteRefused(a, v, r)
-	a.block = &block{began: v.Now, next: a.learner, confirmed: r.Confirmed}
+	s.setBlock(a, &block{began: v.Now, next: a.learner, confirmed: r.Confirmed}, reasonOf(a, r))
 	s.refusalKinds.beginBlock(a, r.Kind, unrelated, v.Now)
 	known := s.classifyBlock(a, v)
 	a.block.explained = a.block.unrelated || s.explains(a, v) || known
@@ -437,7 +443,7 @@ func (s *site) slowDown(a *address, v Attempt, r Refusal, unrelated bool) {
 
 // learnFromRefusal sets the pace that follows a block, and offers it to the other addresses.
 func (s *site) learnFromRefusal(a *address, v Attempt, r Refusal) {
-	s.concurrency.refuse(a, v, r, s.slowdowns == 0)
+	s.concurrency.refuse(a, v, r, s.slowdowns == 0, s.log)
 	if l := s.lesson; a.learner == l.learner && v.Sent.Before(l.time.Add(min(l.learner.start, firstBackoff))) { // The address has followed the lesson too late.
 		return
 	}
@@ -446,7 +452,7 @@ func (s *site) learnFromRefusal(a *address, v Attempt, r Refusal) {
 		a.block.next = a.block.next.outlasting(cmp.Or(a.burst, a.cycle.pages))
 		s.sharedLimit = s.sharedLimit || s.hasAskedLess(a, v)
 	}
-	s.teach(a, a.block.next, v)
+	s.teach(a, a.block.next, v, reasonOf(a, r))
 }
 
 // noteRefused records the time of a refused request, and so sets the gap that the target has refused. A site may refuse a request
@@ -484,7 +490,7 @@ func (s *site) explains(a *address, v Attempt) bool {
 		return spent
 	}
 	s.scout.refused = true
-	s.scout.postpone(v.Now)
+	s.postponeScout(decision.Because("the scout was refused after %v, so the pace stays", decision.N(s.scout.pages, "page")), v.Now)
 	if spent {
 		s.quotasTested = v.Now.Add(TTL)
 	}

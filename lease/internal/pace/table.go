@@ -17,6 +17,8 @@
 //
 // The times of answers give the speed of an address (speed.go).
 //
+// Each state changes in one function of state.go, which takes the reason and records it.
+//
 // The comment of each rule says which behaviour of sites it serves. Where it names a test, that test fails when the rule is turned off.
 //
 // These words recur:
@@ -39,6 +41,7 @@ import (
 	"container/list"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/decision"
 	"github.com/proxyfleet/fleet/internal/tables"
 )
 
@@ -82,6 +85,8 @@ type Attempt struct {
 type Table struct {
 	// Save receives each change that should outlast the process. It may be nil.
 	Save func(Saved)
+	// Recorder returns the recorder for the decisions about a target. It may be nil.
+	Recorder func(target string) decision.Recorder
 
 	sites             map[string]*site
 	serving, limiting list.List // the sites without and with a limit, oldest report first
@@ -188,7 +193,7 @@ func (t *Table) Extend(v Attempt, retryAfter time.Duration) {
 	if a == nil {
 		return
 	}
-	t.sites[v.Target].concurrency.check(v)
+	t.sites[v.Target].concurrency.check(v, t.sites[v.Target].log)
 	t.sites[v.Target].scout.charge(a, v.Now)
 	a.strike(v.Now)
 	if a.block != nil && retryAfter > 0 && v.Now.Add(retryAfter).After(a.backoffEnd) {
@@ -206,7 +211,7 @@ func (t *Table) Unblock(p Pair) bool {
 		return false
 	}
 	a.learner = a.block.next
-	a.block = nil
+	s.setBlock(a, nil, decision.Because("the backoff of an address was ended early"))
 	a.backoffEnd = time.Time{}
 	a.cycle = cycle{}
 	s.outage = outage{}
@@ -222,6 +227,9 @@ func (t *Table) site(target string, now time.Time) *site {
 			t.sites = map[string]*site{}
 		}
 		s = &site{table: t, target: target, addresses: map[string]*address{}, cleaned: now}
+		if t.Recorder != nil {
+			s.log = t.Recorder(target)
+		}
 		t.sites[target], s.element = s, t.serving.PushBack(s)
 	}
 	s.reported = now
@@ -279,6 +287,7 @@ func (t *Table) dropAddresses(s *site) {
 func (t *Table) Forget(selected func(target string) bool) (targets []string) {
 	for target, s := range t.sites {
 		if s.isLimiting && selected(target) {
+			s.setPace(learner{}, decision.Because("the pace was cleared, or the rule has changed"))
 			t.remove(s)
 			targets = append(targets, target)
 		}

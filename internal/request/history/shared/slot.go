@@ -4,29 +4,20 @@ package shared
 import (
 	"context"
 	"sync"
-	"time"
+
+	"github.com/proxyfleet/fleet/internal/decision"
 )
 
 // Slot holds what the gateways and transports of one store share. It is safe for concurrent use.
 type Slot struct {
-	// Repeat returns the lease.Repeat of a target. It is nil if the rules are in another process.
-	Repeat func(target string) string
-	// NewSession reports whether the store has created the session of an open lease, and has had no success for it. A restored session may have
-	// a login. It is nil if the sessions are in another process.
-	NewSession func(lease string) bool
-	// Sync waits until all changes of the store so far are durable. It is nil unless the store heeds [Slot.Batched].
-	Sync func(context.Context) error
-	// LoadReach, SaveReach, EndCaution and Unlearn are as in blame.Config. They are nil if the paces are in another process.
-	LoadReach  func(target, part string) string
-	SaveReach  func(target, part, text string)
-	EndCaution func(target, part string)
-	Unlearn    func(target, part string)
-	// Cooling visits the cooldowns whose window lasts, in any order and with the store locked. It spares the status page a sorted copy
-	// of them all. Longest counts those of one proxy, and returns the one that ends last. Suspended reports whether a proxy is.
-	// All three are nil if the cooldowns are in another process.
-	Cooling   func(visit func(proxy, target, outcome string, since, until time.Time))
-	Longest   func(proxy string) (target string, until time.Time, count int)
-	Suspended func(proxy string) bool
+	// Each of these is the store as one user needs it. They are nil if the store is in another process.
+	Blame  BlameStore
+	Visit  VisitStore
+	Server ServerStore
+	Status StatusStore
+
+	// Decisions has those of the store and of its history.
+	Decisions decision.Log
 
 	once    sync.Once
 	content any

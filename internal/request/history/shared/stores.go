@@ -1,0 +1,45 @@
+package shared
+
+import (
+	"context"
+	"time"
+)
+
+// BlameStore is what package blame needs of the learned paces. Its methods are called with the history locked, and must neither wait nor call
+// the history.
+type BlameStore interface {
+	// SaveReach keeps a text with the pace of a part of a target, for as long as that lasts. The text says where the pace holds, which a history
+	// must know again after a restart or an eviction.
+	SaveReach(target, part, text string)
+	// LoadReach returns that text, or "".
+	LoadReach(target, part string) string
+	// EndCaution speeds up a part that has shown that it does not ban, after refusals were reported for fear of that.
+	EndCaution(target, part string)
+	// Unlearn undoes the pace of a part, because flaky proxies explain the unanswered attempts that were reported.
+	Unlearn(target, part string)
+}
+
+// VisitStore is what the visit of a sticky session needs, whose lease may be old or for another target. It is safe for concurrent use.
+type VisitStore interface {
+	// Repeat returns the lease.Repeat of a target.
+	Repeat(target string) string
+	// HasNewSession reports whether the store has created the session of an open lease, and has had no success for it. A restored session may
+	// have a login.
+	HasNewSession(lease string) bool
+}
+
+// ServerStore is what a server needs to apply a batch of events; see [Slot.Batched]. It is safe for concurrent use.
+type ServerStore interface {
+	// Sync waits until all changes so far are durable. It returns the error of the log or the context, with which the server fails the batch.
+	Sync(context.Context) error
+}
+
+// StatusStore spares the status page and the diagnosis a sorted copy of all cooldowns. It is safe for concurrent use.
+type StatusStore interface {
+	// Cooling visits the cooldowns whose window lasts, in any order and with the store locked.
+	Cooling(visit func(proxy, target, outcome string, since, until time.Time))
+	// Longest counts those of one proxy, and returns the one that ends last.
+	Longest(proxy string) (target string, until time.Time, count int)
+	// Suspended reports whether a proxy is suspended.
+	Suspended(proxy string) bool
+}

@@ -1,0 +1,64 @@
+package yield
+
+import (
+	"cmp"
+	"context"
+	"flag"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+)
+
+var showDecisions = flag.Bool("decisions", false, "logs the fleet's decisions, as -trace does, and nothing else")
+
+// decided is one decision of the fleet.
+type decided struct {
+	at         time.Duration
+	to, reason string
+}
+
+// decisionHandler collects the decisions from the log of a store. That also compiles with releases which log none.
+type decisionHandler struct {
+	slog.Handler
+	site *site
+}
+
+func (decisionHandler) Enabled(context.Context, slog.Level) bool { return true }
+
+func (h decisionHandler) Handle(_ context.Context, r slog.Record) error {
+	values := map[string]string{}
+	for a := range r.Attrs {
+		values[a.Key] = a.Value.String()
+	}
+	d := decided{r.Time.Sub(h.site.began), values["to"], values["reason"]}
+	h.site.logf("%v", d)
+	h.site.mu.Lock()
+	defer h.site.mu.Unlock()
+	h.site.decisions = append(h.site.decisions, d)
+	return nil
+}
+
+func (d decided) String() string {
+	return fmt.Sprintf("decision %6.1f s  %-17s %s", d.at.Seconds(), d.to, d.reason)
+}
+
+// decisionLogger returns the logger for the store, or nil.
+func (s *site) decisionLogger() *slog.Logger {
+	if s.trace == nil && !*showDecisions && !s.keepsDecisions {
+		return nil
+	}
+	return slog.New(decisionHandler{slog.DiscardHandler, s})
+}
+
+// printDecisions serves -decisions, after a crawl.
+func (s *site) printDecisions() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	slices.SortStableFunc(s.decisions, func(a, b decided) int { return cmp.Compare(a.at, b.at) })
+	if *showDecisions {
+		for _, d := range s.decisions {
+			fmt.Println(d)
+		}
+	}
+}

@@ -1,0 +1,114 @@
+package lease
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/decision"
+	"github.com/proxyfleet/fleet/internal/limit"
+	"github.com/proxyfleet/fleet/internal/request/history/shared"
+)
+
+// History lets the gateways and transports of the store compare their refusals with each other. They call it themselves; its result
+// is of no use to other callers.
+func (m *Memory) History() *shared.Slot { return &m.history }
+
+// sharedStore implements the interfaces of package shared, whose methods must not be part of the API of [Memory].
+type sharedStore struct{ *Memory }
+
+// fill gives a slot its access to the store.
+func (m sharedStore) fill(slot *shared.Slot) {
+	slot.Blame = m
+	slot.Visit = m
+	slot.Server = m
+	slot.Status = m
+	slot.Decisions.UseLogger(m.config.Logger)
+}
+
+func (m sharedStore) Sync(ctx context.Context) error { return m.sync(ctx, 0) }
+
+func (m sharedStore) Repeat(target string) string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return string(cmp.Or(m.rules.of(targetKey(target)).Repeat, RepeatDefault))
+}
+
+func (m sharedStore) HasNewSession(lease string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	h := m.leases.findOpen(lease)
+	return h != nil && h.session != nil && h.session.unserved
+}
+
+func (m sharedStore) LoadReach(target, part string) string {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.throttle.reach(partKey(target, part))
+}
+
+func (m sharedStore) SaveReach(target, part, text string) {
+	m.mu.Lock()
+	defer m.unlock()
+	now := m.advance()
+	m.throttle.setReach(partKey(target, part), text, now)
+}
+
+func (m sharedStore) EndCaution(target, part string) {
+	m.mu.Lock()
+	defer m.unlock()
+	now := m.advance()
+	m.throttle.endCaution(m.direct.paceKey(partKey(target, part)), now)
+}
+
+func (m sharedStore) Unlearn(target, part string) {
+	m.mu.Lock()
+	defer m.unlock()
+	now := m.advance()
+	m.throttle.unlearn(m.direct.paceKey(partKey(target, part)), now)
+}
+
+func (m sharedStore) Cooling(visit func(proxy, target, outcome string, since, until time.Time)) {
+	m.locked(func(now time.Time) {
+		for e := range m.cooldowns.exits {
+			for _, c := range e.digest() {
+				if c.until.After(now) {
+					visit(c.key, c.target, string(c.outcome), c.since, c.until)
+				}
+			}
+		}
+	})
+}
+
+func (m sharedStore) Longest(key string) (target string, until time.Time, count int) {
+	m.locked(func(now time.Time) {
+		p := m.members[key]
+		if p == nil {
+			return
+		}
+		for _, e := range p.exits {
+			for _, c := range e.digest() {
+				if !c.until.After(now) {
+					continue
+				}
+				count++
+				if order := c.until.Compare(until); order > 0 || order == 0 && c.target < target {
+					target, until = c.target, c.until
+				}
+			}
+		}
+	})
+	return target, until, count
+}
+
+func (m sharedStore) Suspended(key string) (is bool) {
+	m.locked(func(time.Time) { is = m.members[key] != nil && m.members[key].suspended() })
+	return is
+}
+
+// recorder returns the recorder for the decisions about a key.
+func (m *Memory) recorder(key targetKey) decision.Recorder {
+	target, part := limit.Split(key.regular().String())
+	about := decision.Subject{Target: target, Part: part, Fallback: key != key.regular() && !m.direct.on.Load()}
+	return decision.Recorder{Log: &m.history.Decisions, Subject: about}
+}
