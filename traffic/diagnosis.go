@@ -1,5 +1,7 @@
 package traffic
 
+import "time"
+
 // Diagnosis says how the crawl of one target has gone in the last minute, and what to do about it.
 type Diagnosis struct {
 	// Target is the diagnosed site.
@@ -14,6 +16,17 @@ type Diagnosis struct {
 	UsableProxies int `json:"usableProxies"`
 	// Findings has the most important one first.
 	Findings []Finding `json:"findings,omitempty"`
+	// Decisions are the latest that the fleet has made about the target, the oldest first. Since 0.10.0.
+	Decisions []Decision `json:"decisions,omitempty"`
+}
+
+// Decision is a change in how the fleet treats a target, such as a pause or a slowdown. Its texts are for people, and may change.
+type Decision struct {
+	// At is when it was made.
+	At time.Time `json:"at"`
+	// Change names the new state, and Reason has the evidence.
+	Change string `json:"change"`
+	Reason string `json:"reason"`
 }
 
 // State sums up a diagnosis.

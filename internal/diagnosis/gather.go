@@ -28,7 +28,9 @@ func All(j *Journal, store *lease.Memory) []traffic.Diagnosis {
 			if f.Suspect.OfProxy {
 				j.label(f.SuspectProxy)
 			}
-			all = append(all, Diagnose(*f))
+			d := Diagnose(*f)
+			d.Decisions = decisionsAbout(target, store)
+			all = append(all, d)
 		})
 		if !intact {
 			j.forget(target)
@@ -38,6 +40,13 @@ func All(j *Journal, store *lease.Memory) []traffic.Diagnosis {
 	slices.SortFunc(all, func(a, b traffic.Diagnosis) int {
 		return cmp.Or(cmp.Compare(slices.Index(states, a.State), slices.Index(states, b.State)), cmp.Compare(b.Requests, a.Requests), cmp.Compare(a.Target, b.Target))
 	})
+	return all
+}
+
+func decisionsAbout(target string, store *lease.Memory) (all []traffic.Decision) {
+	for _, r := range store.History().Decisions.Of(target) {
+		all = append(all, traffic.Decision{At: r.Time.UTC().Truncate(time.Millisecond), Change: r.To, Reason: printable(r.Text())})
+	}
 	return all
 }
 

@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -100,6 +101,13 @@ func printTarget(w io.Writer, t client.TargetInfo) error {
 	if t.Rule != nil {
 		line("Rule             %s", formatRule(t.Rule))
 		line("Signs            %s", formatSigns(t.Rule))
+	}
+	if d := t.Diagnosis; d != nil && len(d.Decisions) > 0 {
+		line("")
+		line("Decisions")
+		for _, one := range d.Decisions {
+			b.WriteString(screen.Paragraph(fmt.Sprintf("  %s  %-17s ", one.At.Local().Format(time.TimeOnly), one.Change), one.Reason))
+		}
 	}
 	_, err := io.WriteString(w, b.String())
 	return err

@@ -44,6 +44,7 @@ type targetPage struct {
 	Argument      string
 	Failures      []failureRow
 	Parts         []partRow
+	Decisions     []decisionRow // the latest first
 	Cooldowns     []targetCooldown
 	MoreCooldowns int
 }
@@ -53,6 +54,11 @@ type failureRow struct{ Party, Count, Meaning string }
 type answerRow struct{ Status, Count, Meaning string }
 
 type partRow struct{ Name, Pace, AtOnce, Quota string }
+
+type decisionRow struct {
+	At             moment
+	Change, Reason string
+}
 
 type targetCooldown struct {
 	proxyLink
@@ -85,6 +91,9 @@ func (r *Renderer) Target(w http.ResponseWriter, root string, t *Target) error {
 	}
 	for _, one := range d.Findings {
 		view.Findings.Others = append(view.Findings.Others, shownFinding{one, view.Tone})
+	}
+	for _, one := range slices.Backward(d.Decisions) {
+		view.Decisions = append(view.Decisions, decisionRow{at(one.At), one.Change, one.Reason})
 	}
 	return r.write(w, http.StatusOK, "target.html", view)
 }
@@ -153,7 +162,6 @@ func (t *Target) partRows() (rows []partRow) {
 	}
 	return rows
 }
-
 
 // cooldownRows returns those that end last.
 func (t *Target) cooldownRows(root string) (rows []targetCooldown) {
