@@ -7,7 +7,7 @@
 //
 // Both sides get the simulator of the working tree, and so the same sites and seeds. A named crawl runs on three seeds, and a drawn site on
 // one. One run proves little, so a crawl that looks worse gets further seeds. verdict.go has the margins, and accepted.txt the crawls that may
-// be worse. Results are kept in bin/compare-release, so no run is made twice.
+// be worse. For any other that is, it prints the decisions of the worst run. Results are kept in bin/compare-release, so no run is made twice.
 package main
 
 import (
@@ -86,7 +86,8 @@ func compare(ctx context.Context, o options) error {
 	if err := measureAll(ctx, crawls, old.run, current.run); err != nil {
 		return err
 	}
-	return report(os.Stdout, withTotal(crawls), accepted, o.all)
+	explained := explain(ctx, os.Stdout, crawls, accepted, current.decisions)
+	return errors.Join(explained, report(os.Stdout, withTotal(crawls), accepted, o.all))
 }
 
 // choose returns the named and the drawn crawls that the flags select.

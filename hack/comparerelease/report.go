@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"slices"
@@ -49,6 +50,26 @@ func report(out io.Writer, crawls []*crawl, accepted map[string]string, all bool
 		return fmt.Errorf("clearly worse: %s.\nCorrect the change, or name each with its reason in %s", strings.Join(worse, ", "), acceptedFile)
 	}
 	fmt.Fprintf(out, "None of %d crawls is clearly worse without a reason. The figures are means, as old -> new.\n", len(crawls))
+	return nil
+}
+
+// explain prints the decisions in the worst run of each crawl that is worse without a reason.
+func explain(ctx context.Context, out io.Writer, crawls []*crawl, accepted map[string]string,
+	decisions func(ctx context.Context, name string, seed int) ([]string, error),
+) error {
+	for _, c := range crawls {
+		changes := c.changes()
+		i := slices.IndexFunc(changes, change.isWorse)
+		if i < 0 || accepted[c.name] != "" {
+			continue
+		}
+		seed := c.worstSeed(changes[i].figure)
+		lines, err := decisions(ctx, c.name, seed)
+		if err != nil {
+			return err
+		}
+		fmt.Fprintf(out, "%s is worse in %s. The decisions with seed %d:\n  %s\n\n", c.name, changes[i].name, seed, strings.Join(lines, "\n  "))
+	}
 	return nil
 }
 

@@ -123,6 +123,16 @@ func (s *simulator) run(ctx context.Context, name string, firstSeed, seeds int) 
 	return runs, os.WriteFile(kept, out, 0o600)
 }
 
+// decisions returns those of the fleet in one run.
+func (s *simulator) decisions(ctx context.Context, name string, seed int) ([]string, error) {
+	out, err := output(ctx, s.program(), "-test.run=^TestFigures$", "-test.timeout=20m", "-decisions",
+		"-figures="+name, "-seed="+strconv.Itoa(seed), "-seeds=1", "-jitter="+strconv.Itoa(s.jitter))
+	if len(linesWith(out, "run ")) == 0 { // a run that fails its checks has decisions too
+		return nil, err
+	}
+	return linesWith(out, "decision "), nil
+}
+
 func parseRuns(out []byte, want int) ([]run, error) {
 	lines := linesWith(out, "run ")
 	if len(lines) != want {

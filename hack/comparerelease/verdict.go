@@ -120,6 +120,15 @@ func (c *crawl) changeOf(f figure) change {
 	return all
 }
 
+// worstSeed returns the seed on which a figure has lost most.
+func (c *crawl) worstSeed(f figure) int {
+	var losses []float64
+	for i := range c.old {
+		losses = append(losses, change{figure: f, old: f.of(c.old[i]), current: f.of(c.current[i])}.loss())
+	}
+	return slices.Index(losses, slices.Max(losses)) + 1
+}
+
 // withTotal adds a crawl that has the first run of each drawn site.
 func withTotal(crawls []*crawl) []*crawl {
 	total := &crawl{name: "drawn-sites", total: true}
