@@ -360,6 +360,7 @@ func (m *Memory) open(p *member, r *request, now time.Time) *held {
 	h.expires = now.Add(r.TTL)
 	h.transient, h.brief = r.unlogged(), r.brief
 	h.spread = r.Spread
+	h.follows = r.Follows != ""
 	h.probing = p.check.running()
 	h.country = r.countryOn(p.candidate)
 	h.client = r.Client

@@ -27,6 +27,7 @@ type held struct {
 	idle    bool            // see Idler
 	probing bool            // it was granted during the probe of its proxy; not logged
 	spread  bool            // see Request.Spread; not logged
+	follows bool            // see Request.Follows
 
 	siblingBanned bool // another lease of its session has reported a ban of its exit; not logged
 

@@ -103,6 +103,7 @@ func (t *throttle) attempt(p *member, by *slot, r report, now time.Time) pace.At
 	v.Sent = r.sent
 	if by.open != nil {
 		by.open.answered = true
+		v.Follows = by.open.follows
 	}
 	if p != nil && (r.Outcome != OK || r.Quota.Limit > 0 || t.paces.Refuses(v.Target)) {
 		v.InFlight, v.Session = p.inFlight(r.key)

@@ -15,8 +15,10 @@ const (
 
 // speeds compares the times of a target's answers.
 type speeds struct {
-	usual   time.Duration
-	lagging int
+	// Pages behind a redirect have a usual time of their own. A block page there is quick, and would make all good addresses lag.
+	// TestQuickBlockPagesKeepNoAddressOut of internal/tests/yield fails without that.
+	usual, redirected time.Duration
+	lagging           int
 }
 
 // speed is how fast a target answers one address.
@@ -29,21 +31,25 @@ type speed struct {
 // sites slow down an address instead of refusing it, and some routes are slow.
 //
 // TestRotationPrefersFastProxies of package lease fails without this.
-func (t *speeds) judge(s *speed, took time.Duration, addresses int) time.Duration {
+func (t *speeds) judge(s *speed, took time.Duration, follows bool, addresses int) time.Duration {
 	if took <= 0 {
 		return 0
 	}
 	took = min(took, maxLag)
+	usual := &t.usual
+	if follows {
+		usual = &t.redirected
+	}
 	switch {
-	case t.usual == 0:
-		t.usual = took
-	case took < t.usual:
-		t.usual = max(scale(t.usual, stepDown), took)
+	case *usual == 0:
+		*usual = took
+	case took < *usual:
+		*usual = max(scale(*usual, stepDown), took)
 	default:
-		t.usual = min(scale(t.usual, stepUp)+1, took)
+		*usual = min(scale(*usual, stepUp)+1, took)
 	}
 	again := s.slow
-	s.slow = took > max(slowFactor*t.usual, t.usual+slowBy)
+	s.slow = took > max(slowFactor*(*usual), *usual+slowBy)
 	switch {
 	case !s.slow:
 		t.clear(s)

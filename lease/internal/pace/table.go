@@ -75,6 +75,8 @@ type Attempt struct {
 	Presumed bool
 	// Session reports whether the request stays with its proxy.
 	Session bool
+	// Follows reports whether a redirect has led to the request.
+	Follows bool
 	// InFlight counts the requests through the proxy that have no answer yet.
 	InFlight int
 	// Concurrent counts the other leases that the proxy had when the request was allowed.
@@ -158,7 +160,7 @@ func (t *Table) Served(v Attempt, took time.Duration, q Stated) Page {
 		t.markLimiting(s)
 	}
 	reopened := s.serve(a, v, q)
-	return Page{Reopened: reopened, Scouts: a == s.bans.test.scout && s.bans.test.fetched == 0, Counted: a.quota.Limit > 0, Lag: s.speeds.judge(&a.speed, took, len(s.addresses))}
+	return Page{Reopened: reopened, Scouts: a == s.bans.test.scout && s.bans.test.fetched == 0, Counted: a.quota.Limit > 0, Lag: s.speeds.judge(&a.speed, took, v.Follows, len(s.addresses))}
 }
 
 // Refusal is what the store knows about a refusal.
