@@ -68,7 +68,7 @@ func (s *site) servesMostSince(first *refusal) bool {
 	if len(s.pages) == 0 {
 		return false
 	}
-	after := max(first.number[ofSite], s.pages[0].number-1)
+	after := max(first.arrived, s.pages[0].number-1) // the pages of the same burst show nothing
 	pages := 0
 	for _, p := range s.pages {
 		if p.number > after {
@@ -129,12 +129,13 @@ func (s *site) chanceAtOthers(a *address) limit.Past {
 }
 
 // isLong reports whether a series has too many different URLs for chance, or enough refusals that are confirmed already. A site that is down
-// refuses every URL. TestBlockThatRequestsExtendEnds in package route fails without it.
-func (s *site) isLong(series []*refusal, l level) bool {
+// refuses every URL. TestBlockThatRequestsExtendEnds in package route fails without it. The refusals of a banned address count only if
+// the series is sticky, because the rotation leaves that address by itself.
+func (s *site) isLong(series []*refusal, l level, sticky bool) bool {
 	if sampleOf(series, l, func(r *refusal) bool { return r.isReported() && !r.isOfAddress() }).Refusals >= confirmedSeries {
 		return true
 	}
-	sample := sampleOf(series, l, func(r *refusal) bool { return !r.repeated && !r.isOfAddress() })
+	sample := sampleOf(series, l, func(r *refusal) bool { return !r.repeated && (sticky || !r.isOfAddress()) })
 	return sample.Refusals > 1 && limit.Slight.Excess(sample, s.numbers((*refusal).isChance).Before(series[0].number[ofSite]).Recent) > 1
 }
 
@@ -229,7 +230,19 @@ func (s *site) proves(within reach) bool {
 		}
 	}
 	oftener := refusals.own*pages.others > othersPerRefusal*(refusals.others+1)*pages.own
-	return oftener && pages.own > 0 && refusals.own>>s.widened >= provenAfter
+	return oftener && pages.own > 0 && refusals.own>>s.widened >= provenAfter && s.staysWithin(within, pages)
+}
+
+// staysWithin reports whether the refusals among the latest pages single out a reach too. Earlier ones may be from a time when the crawl had only
+// that section. TestMirrorOnABusyMachine of internal/tests/yield fails without it.
+func (s *site) staysWithin(within reach, pages split) bool {
+	var refusals split
+	for _, r := range s.since(s.pages[0].number, ofSite) {
+		if r.isThrottled() && r.ofURL != urlBlamed {
+			refusals.add(within.has(r.scope), false)
+		}
+	}
+	return refusals.own*pages.others >= othersPerRefusal*refusals.others*pages.own
 }
 
 // suggests reports whether a reach has had pages, and all refusals. Sites often limit only one host or section. A denial needs proof, because

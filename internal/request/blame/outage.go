@@ -79,10 +79,10 @@ func (v *Visit) beginHoldIfDue(pauseFailed bool, now time.Time) {
 // a limit.
 func (v *Visit) suspicious() []*refusal {
 	s := v.site
-	if series := s.series(ofSite); s.isLong(series, ofSite) {
+	if series := s.series(ofSite); s.isLong(series, ofSite, false) {
 		return series
 	}
-	if series := v.who.series(ofCaller); s.isLong(series, ofCaller) {
+	if series := v.who.series(ofCaller); s.isLong(series, ofCaller, v.Session) {
 		return series
 	}
 	if s.hasLimit() || s.badURLs {
@@ -172,6 +172,7 @@ func (v *Visit) Checked(a Answer, canary classify.Kind) (verdict Verdict) {
 	now := v.lock()
 	defer v.unlock()
 	canary = v.site.canary.noteAnswer(v.host, a.Kind, canary, now)
+	v.address(a.Proxy, now).refusedCanary = canary == a.Kind
 	checked := v.checks
 	v.checks = nil
 	if checked != nil {
@@ -190,7 +191,7 @@ func (v *Visit) Checked(a Answer, canary classify.Kind) (verdict Verdict) {
 
 // applyCause finds the cause of a hold after the refusal of a request that has passed it, and ends or continues the hold. canary is as in check.
 func (v *Visit) applyCause(h *subject, l level, a Answer, canary classify.Kind, now time.Time) Verdict {
-	s, series := v.site, h.suspected()
+	s, series := v.site, v.seriesOf(h, l, a, now)
 	c := check{Kind: a.Kind, Addresses: countAddresses(series), OthersServed: l == ofCaller && s.served > h.hold.since, Canary: canary}
 	mayBeOfLogin := canary.Succeeded() && v.Credentials && a.isTooMany() && !h.hold.afterPause // which the canary request has not had
 	if mayBeOfLogin || (canary == classify.Forbidden && s.canary.reliable != v.host) {
@@ -211,6 +212,17 @@ func (v *Visit) applyCause(h *subject, l level, a Answer, canary classify.Kind, 
 		v.searchLongList(h.hold, a, now)
 		return Verdict{Held: true, Confirmed: v.continueHold(h.hold, series, a, now)}
 	}
+}
+
+// seriesOf returns the refusals whose cause is sought. A session may have moved from one banned address to another. If that is refused a canary
+// request, which has no login, the refusals at the earlier ones do not speak against the session. TestRefusedSessions of internal/tests/yield has
+// both cases.
+func (v *Visit) seriesOf(h *subject, l level, a Answer, now time.Time) []*refusal {
+	at := v.address(a.Proxy, now)
+	if !v.Session || l != ofCaller || !at.refusedCanary || v.site.served <= h.hold.since {
+		return h.suspected()
+	}
+	return slices.DeleteFunc(slices.Clone(h.suspected()), func(r *refusal) bool { return r.address != at })
 }
 
 // planTest sets when new URLs begin to test a hold whose cause is only inferred. Each test costs a page if the site does limit, so the time

@@ -36,6 +36,7 @@ type refusal struct {
 	scope
 	url      digest
 	number   Number
+	arrived  int // the attempts at the site when it arrived
 	previous int // the number at the site of the previous refusal of its confirmed cluster, or 0
 	at       time.Time
 	address  *address

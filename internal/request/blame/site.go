@@ -22,12 +22,13 @@ type site struct {
 	used time.Time
 	log  decision.Recorder
 
-	pages      []page        // the latest
-	reopened   int           // the value of attempts when a page has last ended its hold
-	asked      time.Duration // the longest Retry-After of late that was not that of a URL
-	totals     totals
-	waitHelped bool // it has served a URL long after refusing it
-	badURLs    bool // a refusal is blamed on its URL, and no page has shown that to be wrong
+	pages       []page        // the latest
+	reopened    int           // the value of attempts when a page has last ended its hold
+	asked       time.Duration // the longest Retry-After of late that was not that of a URL
+	totals      totals
+	limitPassed time.Time // when a request has last got its page after a 429
+	waitHelped  bool      // it has served a URL long after refusing it
+	badURLs     bool      // a refusal is blamed on its URL, and no page has shown that to be wrong
 
 	// The last cluster of the whole site that was confirmed.
 	confirmedAt    time.Time
@@ -55,14 +56,15 @@ type site struct {
 // address is what a target has answered one proxy lately.
 type address struct {
 	tally
-	proxy      string
-	bans       *bans         // of its site
-	lastPage   int           // the number at the site of its latest page
-	turn       int           // the value of steering.turns at its last turn
-	reported   bool          // a refusal was confirmed, and no later attempt was served
-	dropped    bool          // its latest attempt has ended without an answer
-	usual      time.Duration // 0 while unknown
-	blockPages int           // suspected ones in a row
+	proxy         string
+	bans          *bans         // of its site
+	lastPage      int           // the number at the site of its latest page
+	turn          int           // the value of steering.turns at its last turn
+	reported      bool          // a refusal was confirmed, and no later attempt was served
+	refusedCanary bool          // its latest canary request was refused, and no page has followed
+	dropped       bool          // its latest attempt has ended without an answer
+	usual         time.Duration // 0 while unknown
+	blockPages    int           // suspected ones in a row
 }
 
 // load returns the speed of an attempt of the address at some interval.

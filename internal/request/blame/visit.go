@@ -53,6 +53,7 @@ type Visit struct {
 	site       *site
 	who        *caller   // what the site has answered its caller
 	underWay   int       // the attempts that have begun, and are not weighed yet
+	limitedAt  time.Time // when it has got its first 429 that is worth a wait
 	heldAt     time.Time // since when it waits for the quota of its caller
 	turnOf     *hold     // whose turn it has last taken, or nil
 	checks     *hold     // for which it sends a canary request, or nil
@@ -124,7 +125,7 @@ func (v *Visit) Hold() Wait {
 	v.locate(now)
 	h, _ := v.holding()
 	if h == nil && v.begun > 0 {
-		if left := v.site.pauseLeft(v.url, now); left > 0 {
+		if left := v.site.pauseLeft(v.url, v.limitedAt, now); left > 0 {
 			return Wait{For: left, Asked: left} // a part of it would not help
 		}
 	}

@@ -91,7 +91,7 @@ func (v *Visit) Weigh(a Answer) Verdict {
 	}
 	r := v.addRefusal(a, now)
 	verdict = v.noteRefusal(r, a, now)
-	verdict.Inconclusive = (v.site.bans.excuseURL(r, v.site.served) || v.site.isAmongLimited(r)) && !v.Session
+	verdict.Inconclusive = (v.site.bans.excuseURL(r, v.site.served) || v.isAmongLimited(r)) && !v.Session
 	verdict.Confirmed = v.adjustReach(a, verdict.Confirmed, now)
 	verdict.Compared = v.decides(a, now)
 	return verdict
@@ -140,9 +140,10 @@ func (v *Visit) notePage(a Answer, now time.Time) []Refusal {
 	var cleared []*refusal
 	if !s.blockPageProxies.doubts(at, now) { // a block page says nothing about its URL
 		cleared = s.clear(v.url)
+		v.noteLimitPassed(cleared, now)
 	}
 	s.waitHelped = s.waitHelped || (len(cleared) > 0 && now.Sub(cleared[0].at) > minPause)
-	confirmed := s.endPause(cleared, now)
+	confirmed := s.endPause(cleared, v.limitedAt, now)
 	v.reviewCanary(cleared, now)
 	confirmed = append(confirmed, v.addRetryAfter(cleared, now)...)
 	confirmed = append(confirmed, v.endHoldAfterPage(a, len(cleared) > 0)...)
@@ -185,6 +186,7 @@ func (v *Visit) countPage(at *address, n Number) {
 	}
 	s.served = max(s.served, n[ofSite])
 	at.served = max(at.served, n[ofAddress])
+	at.refusedCanary = false
 	at.lastPage = max(at.lastPage, n[ofSite])
 	c.served, c.servedBy = max(c.served, n[ofCaller]), at
 	if len(s.pages) == maxPages {
@@ -198,7 +200,7 @@ func (v *Visit) addRefusal(a Answer, now time.Time) *refusal {
 	s, at := v.site, v.address(a.Proxy, now)
 	r := &refusal{
 		Refusal: Refusal{Proxy: a.Proxy, Lease: a.Lease, Kind: a.Kind, RetryAfter: a.RetryAfter, NeverServed: at.served == 0, Overloaded: a.Overloaded(), Limit: a.Spent.Limit},
-		scope:   v.scope, url: v.url, number: a.Number, at: now, address: at,
+		scope:   v.scope, url: v.url, number: a.Number, arrived: s.attempts, at: now, address: at,
 	}
 	r.Part = s.part
 	s.bans.noteRefusal(r, s.served)
@@ -208,6 +210,7 @@ func (v *Visit) addRefusal(a Answer, now time.Time) *refusal {
 	}
 	if v.isBelievable(a) && !s.bans.isRepeatedBy(r) {
 		r.wait = mayWait
+		v.limitedAt = cmp.Or(v.limitedAt, now)
 	}
 	r.keepsSession = v.keepsSession(r)
 	if v.Session && r.Inferred && a.isTooMany() { // the bar outlasts any hold, and a session does not move for one URL

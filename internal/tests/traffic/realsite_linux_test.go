@@ -59,7 +59,6 @@ func mirrorCommands(u *user, files []string) map[string]func(url string) []strin
 }
 
 // Real clients copy a real site through real proxies. Each crawl has an nginx of its own, which limits every address.
-// How many files arrive depends on the machine, so TestMirrorBehindNginx of package yield has that bound.
 func TestRealSite(t *testing.T) {
 	t.Parallel()
 	program, w, files := world.Build(t), world.New(t), manualFiles(t)
@@ -117,7 +116,7 @@ func (m mirror) check(t *testing.T) {
 	}
 	arrived, logged := m.arrived(t), m.logged(t)
 	t.Logf("%d of %d files have arrived; nginx has logged %+v", arrived, len(m.files), logged)
-	if arrived < len(m.exits) { // nginx serves the first requests of each address, however fast they come
+	if 100*arrived < 97*len(m.files) {
 		t.Errorf("only %d of %d files have arrived", arrived, len(m.files))
 	}
 	if (logged.http2 > 0) != m.http2 {

@@ -45,7 +45,10 @@ type audit struct {
 	failed []ownError
 }
 
-type byteCounts struct{ sent, received atomic.Int64 }
+type byteCounts struct {
+	sent, received atomic.Int64
+	unsent         atomic.Int64 // the part of sent that a canceled request has written to its closed connection
+}
 
 // ownError is a request that the fleet has failed before its wait was over.
 type ownError struct {
@@ -111,7 +114,7 @@ func (a *audit) finish() {
 			a.t.Errorf("%d leases of %s have not come back", open, proxy)
 		}
 	}
-	if got, want := a.reported.load(), a.measured.load(); got != want {
+	if got, want := a.reported.load(), a.measured.load(); got[1] != want[1] || got[0] > want[0] || got[0] < want[0]-a.measured.unsent.Load() {
 		a.t.Errorf("the counts have %v bytes sent and received, and the connections %v", got, want)
 	}
 }
@@ -133,13 +136,19 @@ type dialFunc = func(context.Context, string, string) (net.Conn, error)
 func (a *audit) counting(dial dialFunc) dialFunc {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		conn, err := dial(ctx, network, address)
-		return countingConn{conn, &a.measured}, err
+		return countingConn{conn, &a.measured, new(atomic.Bool)}, err
 	}
 }
 
 type countingConn struct {
 	net.Conn
 	counts *byteCounts
+	closed *atomic.Bool
+}
+
+func (c countingConn) Close() error {
+	c.closed.Store(true)
+	return c.Conn.Close()
 }
 
 func (c countingConn) Read(p []byte) (int, error) {
@@ -151,6 +160,9 @@ func (c countingConn) Read(p []byte) (int, error) {
 // Write counts what is handed to the connection, as a socket would take it even if the peer has just left.
 func (c countingConn) Write(p []byte) (int, error) {
 	c.counts.sent.Add(int64(len(p)))
+	if c.closed.Load() {
+		c.counts.unsent.Add(int64(len(p)))
+	}
 	return c.Conn.Write(p)
 }
 

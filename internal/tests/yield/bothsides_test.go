@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -12,13 +13,15 @@ import (
 
 // Each test of this file is for one rule. Its table has the faults that the rule cures, and the crawls that look the same and that it must spare.
 
-func TestRefusedFromTheStart(t *testing.T) { runBothSides(t, refusedFromTheStart()) }
-func TestSteering(t *testing.T)            { runBothSides(t, steeredCrawls()) }
-func TestFallbackForNewHost(t *testing.T)  { runBothSides(t, newHosts()) }
-func TestOnlyProxyAt503(t *testing.T)      { runBothSides(t, onlyProxyAt503()) }
+func TestRefusedFromTheStart(t *testing.T)             { runBothSides(t, refusedFromTheStart()) }
+func TestSteering(t *testing.T)                        { runBothSides(t, steeredCrawls()) }
+func TestFallbackForNewHost(t *testing.T)              { runBothSides(t, newHosts()) }
+func TestOnlyProxyAt503(t *testing.T)                  { runBothSides(t, onlyProxyAt503()) }
+func TestRefusedSessions(t *testing.T)                 { runBothSides(t, refusedSessions()) }
+func TestQuickBlockPagesKeepNoAddressOut(t *testing.T) { runBothSides(t, quickAnswers()) }
 
 func bothSides() []named {
-	return slices.Concat(refusedFromTheStart(), steeredCrawls(), newHosts(), onlyProxyAt503())
+	return slices.Concat(refusedFromTheStart(), steeredCrawls(), newHosts(), onlyProxyAt503(), refusedSessions(), quickAnswers())
 }
 
 func runBothSides(t *testing.T, all []named) {
@@ -96,5 +99,37 @@ func onlyProxyAt503() []named {
 		{"only-proxy-limit", goal{percent: 100, allowed: 40}, limited},
 		{"only-proxy-few-503", atLeast(0.9), broken(0.05)},
 		{"only-proxy-many-503", atLeast(0.85), broken(0.3)},
+	}
+}
+
+// refusedSessions get only 429s, while other sessions are served. The site of a login counts a move as a ban.
+func refusedSessions() []named {
+	isFirst := func(r *request) bool { return strings.HasPrefix(r.header.Get("Cookie"), "id=0") }
+	twoInARow := func(r *request) bool { // the address of the first session, and the one that it moves to
+		banned := stateOf[[]int](r.site, "banned")
+		if isFirst(r) && r.at > seconds(10) && len(*banned) < 2 && !slices.Contains(*banned, r.from) {
+			*banned = append(*banned, r.from)
+		}
+		return slices.Contains(*banned, r.from)
+	}
+	moved := crawl{answers: when(twoInARow, refuse(429)), proxies: 30, workers: 2, sessions: true, header: ownCookie, warmUp: 240, length: 300}
+	all := []named{{"session-banned-twice", goal{percent: 90, allowed: moved.ideal()}, moved}}
+	folders := when(func(r *request) bool { return !isDocument(r) }, page(pageTime)) // they need no login
+	for moves, length := range []int{40, 300} { // a backoff beyond the wait of a session moves it, but only once
+		limited := when(func(r *request) bool { return isFirst(r) && span{10, 10 + length}.has(r.at) }, refuse(429))
+		c := crawl{answers: firstOf(folders, limited, accounts), proxies: 30, workers: 2, sessions: true, login: true, length: length + 100}
+		all = append(all, named{fmt.Sprint("session-limited-", length), goal{ratio: 0.8, lost: 1, noBan: true, bans: moves}, c})
+	}
+	return all
+}
+
+// quickAnswers come from a few addresses: block pages that nothing recognizes, because the crawl polls one URL, or the pages of good proxies.
+func quickAnswers() []named {
+	blocked := when(func(r *request) bool { return r.from%3 == 0 }, redirect("/geo"))
+	polled := crawl{answers: firstOf(blockPages, blocked), url: func(int) (string, string) { return shopPage(0) }, workers: 1}
+	slow := when(func(r *request) bool { return r.from%2 != 0 }, page(seconds(3)))
+	return []named{
+		{"quick-block-pages", goal{ratio: 0.9, lost: 1}, polled},
+		{"quick-behind-redirects", goal{ratio: 1.5}, crawl{answers: firstOf(signedLinks(1), slow), workers: 2}},
 	}
 }

@@ -24,6 +24,7 @@ type crawl struct {
 
 	answers  behaviour
 	think    time.Duration                   // for a usual page; defaults to pageTime
+	load     time.Duration                   // the mean of the uneven delays of a busy machine, before and after each request
 	closed   span                            // the site refuses connections
 	tunnels  behaviour                       // any answer refuses a new tunnel; if it is set, each carries one request
 	url      func(n int) (host, path string) // defaults to pages of the shop

@@ -15,14 +15,14 @@ import (
 )
 
 var (
-	figures = flag.String("figures", "", `the crawl that TestFigures runs, such as "limit" or "site-7"; "names" lists the named ones`)
+	figures = flag.String("figures", "", `the crawl that TestFigures runs, such as "limit", "site-7" or "list-7"; "names" lists the named ones`)
 	clock   = flag.Int("jitter", 0, "changes the fleet's random numbers in TestFigures, and nothing else")
 )
 
 // namedCrawls returns the crawls that have a goal, which are compared with the last release.
 func namedCrawls() []named {
 	return slices.Concat(messyCrawls(), usualSites(), fail2banFleets(), limiters(), recoveries(), stalls(), lookAlikes(), banCrawls(), longCrawls(),
-		kindsOfCrawlers(), crowds(), strictLimits(), bursts(), restartCrawls(), gatewayCrawls(), bothSides())
+		kindsOfCrawlers(), crowds(), strictLimits(), bursts(), restartCrawls(), gatewayCrawls(), bothSides(), busyMirrors())
 }
 
 func crawlNamed(t *testing.T, name string) named { return crawlNamedIn(t, namedCrawls(), name) }
@@ -65,12 +65,16 @@ func TestFigures(t *testing.T) {
 	}
 }
 
-// crawlWithSeed returns a named or a drawn crawl. Seed 1 of a drawn site is the run of TestDrawn, and further ones have the same site with other
+// crawlWithSeed returns a named or a drawn crawl. Seed 1 of a drawn site is the run of TestDrawn or TestFair, and further ones have the same site with other
 // luck.
 func crawlWithSeed(t *testing.T, name string, seed int) crawl {
-	number, drawn := strings.CutPrefix(name, "site-")
-	if site, err := strconv.Atoi(number); drawn && err == nil {
-		return draw(site).with(func(c *crawl) { c.seed += 1009 * (seed - 1) })
+	kind, number, _ := strings.Cut(name, "-")
+	withLuck := func(c *crawl) { c.seed += 1009 * (seed - 1) }
+	switch site, err := strconv.Atoi(number); {
+	case err == nil && kind == "site":
+		return draw(site).with(withLuck)
+	case err == nil && kind == "list":
+		return draw(site).asList().with(withLuck)
 	}
 	return crawlNamed(t, name).crawl.with(func(c *crawl) { c.seed = seed })
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"net/http"
 	"strconv"
 	"strings"
@@ -206,6 +207,12 @@ func (s *site) logf(format string, args ...any) {
 
 func (s *site) trip(from int) time.Duration { return cmp.Or(s.exits[from].trip, roundTrip) }
 
+// unevenDelay draws from an exponential distribution, whose mean changes with the load of each half second.
+func (s *site) unevenDelay(of string, from int) time.Duration {
+	spell := -math.Log1p(-chance("load", s.seed, int(2*s.now().Seconds())))
+	return scale(s.load, -spell*math.Log1p(-chance(of, s.seed, from, int(s.now()))))
+}
+
 // isCutOff reports whether an exit cannot reach the site now, whatever it has sent.
 func (s *site) isCutOff(from int) bool {
 	return s.closed.has(s.now()) || s.exits[from].away.has(s.now())
@@ -227,7 +234,7 @@ func (s *site) connect(ctx context.Context, from int) error {
 		s.logf("p%d is silent", from)
 		return cmp.Or(sleep(ctx, never), errReset)
 	}
-	if err := sleep(ctx, jitter(s.trip(from), chance("connect", s.seed, from, at))); err != nil {
+	if err := sleep(ctx, jitter(s.trip(from), chance("connect", s.seed, from, at))+s.unevenDelay("tunnel", from)); err != nil {
 		return err
 	}
 	switch {
@@ -280,9 +287,12 @@ func (s *site) get(ctx context.Context, from int, opened time.Duration, host, pa
 		s.logf("p%d %s%s reset", from, host, path)
 		return reply{}, cmp.Or(ctx.Err(), errReset)
 	}
+	if err := sleep(ctx, s.unevenDelay("request", from)); err != nil && s.load > 0 {
+		return reply{}, err
+	}
 	r := &request{site: s, host: host, path: path, header: header, from: from, n: pageNumber(path), at: s.now()}
 	a := s.decide(r)
-	took := jitter(a.think+s.trip(from), r.luck("jitter")) + r.delay
+	took := jitter(a.think+s.trip(from), r.luck("jitter")) + r.delay + s.unevenDelay("response", from)
 	if s.trace != nil {
 		s.logf("p%d %s%s %d in %.2f %s", from, host, path, a.status, took.Seconds(), remarks(a, r))
 	}

@@ -1,6 +1,7 @@
 package pace
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/decision"
@@ -261,7 +262,7 @@ func (s *site) release(a *address, o outage, end time.Time, taught bool) {
 		a.cycle, a.mean = cycle{}, mean{}
 	} else if !b.last.Before(o.began) && !b.asked && !b.apart {
 		b.unrelated = false
-		b.next = a.learner
+		b.next = cmp.Or(a.learner, s.fresh) // An earlier lesson may have passed it by during its block.
 		b.explained = true
 		a.backoffEnd = minTime(a.backoffEnd, end)
 		if taught {

@@ -55,6 +55,8 @@ func (s *site) settle(now time.Time) {
 	}
 	if fresh := s.fresh.interval(); fresh == 0 || l.forAll || scale(fresh, alike) > l.at && fresh < l.learner.start {
 		s.setPace(l.learner, l.why)
+	} else {
+		s.log.ChangeAddress(l.proxy, "in use", "some slowed", decision.Because("the addresses at a refused pace slow to %v, and others keep theirs", l.learner.start))
 	}
 	// The address that has set the pace for new ones may have been slowed since. Far too quick a pace would get them all refused.
 	if a := s.fastest(); a != nil && a.interval() > pauseFactor*s.fresh.interval() {
