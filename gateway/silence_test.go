@@ -318,19 +318,20 @@ func serveOneBySOCKS(c net.Conn, first bool) {
 
 // The first exit answers one request late or never, and no check. The vendor's other exits are busy meanwhile.
 func TestSilentExitOfABusyVendor(t *testing.T) {
-	slow := after(3*time.Minute, text("done"))
+	page, slow := text("page"), after(3*time.Minute, text("done"))
 	for name, c := range map[string]struct {
-		user, method string
-		first, check http.HandlerFunc
-		want         string
+		user, method        string
+		first, check, retry http.HandlerFunc
+		want                string
 	}{
-		"a GET at a dead exit":           {"", "GET", silent, silent, "200 a in 35s"},
-		"a session's GET at a dead exit": {"session=s", "GET", silent, silent, "200 a in 35s"},
-		"a session's slow GET":           {"session=s", "GET", slow, status(200), "200 a in 3m0s"},
-		"a session's slow POST":          {"session=s", "POST", slow, silent, "200 a in 3m0s"},
+		"a GET at a dead exit":                  {"", "GET", silent, silent, page, "200 a in 35s"},
+		"a session's GET at a dead exit":        {"session=s", "GET", silent, silent, page, "200 a in 35s"},
+		"a session's slow GET":                  {"session=s", "GET", slow, status(200), page, "200 a in 3m0s"},
+		"a session's slow POST":                 {"session=s", "POST", slow, silent, page, "200 a in 3m0s"},
+		"a slow GET at exits that queue checks": {"session=s", "GET", slow, silent, slow, "200 a in 3m35s"},
 	} {
 		virtual(t, func(f *fixture) {
-			item := inTurn(new(atomic.Int32), c.first, text("page"))
+			item := inTurn(new(atomic.Int32), c.first, c.retry)
 			f.proxy("a", func(w http.ResponseWriter, r *http.Request) {
 				switch r.URL.Path {
 				case warmPath:
@@ -342,7 +343,7 @@ func TestSilentExitOfABusyVendor(t *testing.T) {
 			}, func(c *lease.Candidate) { c.Endpoint.Rotating = true })
 			answer := make(chan string, 1)
 			go func() { answer <- f.timed(c.user, c.method+" http://shop.test/item?id=1") }()
-			for range 24 {
+			for range 28 {
 				advance(8 * time.Second)
 				f.ask("session=other", get+"warm")
 			}

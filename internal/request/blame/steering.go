@@ -15,7 +15,7 @@ const (
 	// of such requests would never prove another address.
 	maxSteered = 3
 	// Such requests are steered only while one in steerShare of the last steerMemory attempts was refused.
-	steerShare, steerMemory = 8, 24
+	steerShare, steerMemory = 12, 24
 )
 
 // steering lets the proven addresses of a site that bans take turns, because it may have a limit too.

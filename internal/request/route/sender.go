@@ -31,6 +31,7 @@ func (s *sender) via(request *Request, a *attempt) upstream.Via {
 		Proxy: a.Proxy, Lease: &a.Lease.Lease, Client: request.Client, Session: request.Session, Address: request.Address,
 		TunnelTimeout: a.exitPatience, MayResend: a.MayResend, Certified: request.Certified,
 		NewConnection: a.afterSilence || (a.Lease.Probing > 0 && isSentOnce(request.http, a.Repeat)), KeepsRunning: a.keepsRunning,
+		DoubtsExit: a.Rotating && a.MayResend && !a.afterSilence, // a wrong result then costs only one retry
 	}
 	if a.repeatsLogin() {
 		via.Original = a.copyOf.exchange

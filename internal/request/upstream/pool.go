@@ -70,6 +70,8 @@ type Via struct {
 	NewConnection bool
 	// KeepsRunning means that an exchange without a response does not end if its proxy is silent; see [Exchange.ProxySilent].
 	KeepsRunning bool
+	// DoubtsExit means that the bytes of other exits are no sign of life while the exchange has no response.
+	DoubtsExit bool
 	// Original is the silent exchange of which this one is a copy with the same proxy and login, or nil. It has been sent.
 	Original *Exchange
 	// Hooks must be set for an exchange.

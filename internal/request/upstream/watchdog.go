@@ -122,15 +122,14 @@ func (w *watchdog) inspect() {
 	}
 }
 
-// silence returns for how long the exchange has waited without a byte from its proxy. The bytes of other exits do not count for a
-// repeatable request without a response, because its own exit may be dead, and a wrong result costs only a retry.
+// silence returns for how long the exchange has waited without a byte from its proxy, or from its exit with Via.DoubtsExit.
 func (w *watchdog) silence() time.Duration {
 	x, since := w.x, w.since.Load()
 	if since < 0 {
 		return 0
 	}
 	waited := x.Age() - time.Duration(since)
-	if x.via.Lease.Proxy.Rotating && x.via.MayResend && x.Stage() < Receiving {
+	if x.via.DoubtsExit && x.Stage() < Receiving {
 		return waited
 	}
 	return min(waited, x.pulse.Silence())

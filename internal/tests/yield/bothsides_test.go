@@ -92,13 +92,16 @@ func newHosts() []named {
 // onlyProxyAt503 has the default refusal of nginx's limit_req, and URLs that always give the same.
 func onlyProxyAt503() []named {
 	limited := nearSite(perSecond(1).refusedBy(atOnceWith(503)).behaviour(), 1, 40).with(func(c *crawl) { c.job, c.think = 40, time.Millisecond })
-	broken := func(share float64) crawl {
-		return badURLs(share, 1, refuse(503)).with(func(c *crawl) { c.proxies, c.workers, c.once = 1, 1, true })
+	banned := crawl{answers: perSecond(1).refusedBy(refuse(503)).blocking(20, 600, refusing).behaviour(), proxies: 1, workers: 1, once: true, job: 200, length: 1800}
+	broken := func(share float64, a *answer) crawl {
+		return badURLs(share, 1, a).with(func(c *crawl) { c.proxies, c.workers, c.once = 1, 1, true })
 	}
 	return []named{
 		{"only-proxy-limit", goal{percent: 100, allowed: 40}, limited},
-		{"only-proxy-few-503", atLeast(0.9), broken(0.05)},
-		{"only-proxy-many-503", atLeast(0.85), broken(0.3)},
+		{"only-proxy-ban", goal{percent: 75, allowed: 200, lost: 1}, banned},
+		{"only-proxy-slow-503", atLeast(0.9), broken(0.05, refuse(503).after(seconds(10)))},
+		{"only-proxy-few-503", atLeast(0.9), broken(0.05, refuse(503))},
+		{"only-proxy-many-503", atLeast(0.85), broken(0.3, refuse(503))},
 	}
 }
 
@@ -115,7 +118,7 @@ func refusedSessions() []named {
 	moved := crawl{answers: when(twoInARow, refuse(429)), proxies: 30, workers: 2, sessions: true, header: ownCookie, warmUp: 240, length: 300}
 	all := []named{{"session-banned-twice", goal{percent: 90, allowed: moved.ideal()}, moved}}
 	folders := when(func(r *request) bool { return !isDocument(r) }, page(pageTime)) // they need no login
-	for moves, length := range []int{40, 300} { // a backoff beyond the wait of a session moves it, but only once
+	for moves, length := range []int{40, 300} {                                      // a backoff beyond the wait of a session moves it, but only once
 		limited := when(func(r *request) bool { return isFirst(r) && span{10, 10 + length}.has(r.at) }, refuse(429))
 		c := crawl{answers: firstOf(folders, limited, accounts), proxies: 30, workers: 2, sessions: true, login: true, length: length + 100}
 		all = append(all, named{fmt.Sprint("session-limited-", length), goal{ratio: 0.8, lost: 1, noBan: true, bans: moves}, c})
