@@ -27,7 +27,8 @@ func newExplain() *cobra.Command {
 
 For a proxy (NAME, NAMESPACE/NAME or HOST:PORT), it shows conditions, instance, recent probes, leases, cooldowns and
 the last reconciliation. For pool/NAME, it shows the pool's next action and what it is waiting for. For a site (DOMAIN or
-target/NAME), it shows how the crawl is going, with the cause, evidence and remedy for each finding.
+target/NAME), it shows how the crawl is going, with the cause, evidence and remedy for each finding, and the latest
+decisions, such as a pause or a slowdown.
 
 If a name also matches a proxy, the proxy takes precedence.`,
 		Example: `  proxyfleet explain one

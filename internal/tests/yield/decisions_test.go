@@ -7,7 +7,11 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strings"
+	"testing"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
 var showDecisions = flag.Bool("decisions", false, "logs the fleet's decisions, as -trace does, and nothing else")
@@ -59,6 +63,39 @@ func (s *site) printDecisions() {
 	if *showDecisions {
 		for _, d := range s.decisions {
 			fmt.Println(d)
+		}
+	}
+}
+
+// Each kind of site leaves its own states, and a healthy crawl leaves none.
+func TestDecisions(t *testing.T) {
+	testenv.Simulation(t)
+	economize(t)
+	for name, want := range map[string][]string{
+		"clean":                        nil,
+		"limit":                        {"limit suspected", "slowed to", "scout"},
+		"down503":                      {"paused", "outage suspected", "resumed"},
+		"fixed403":                     {"URLs blamed"},
+		"geo403":                       {"cooldown"},
+		"bans-p20-w4-50-wave-429-ever": {"slowed to", "scout", "bans at any pace", "full speed"},
+	} {
+		var all []decided
+		crawlWithSeed(t, name, 1).through(t, func(t *testing.T, s *site) result {
+			s.keepsDecisions = true
+			defer func() { all = s.decisions }()
+			return withFleet(t, s)
+		})
+		missing := want
+		for _, d := range all {
+			if len(missing) > 0 && strings.HasPrefix(d.to, missing[0]) {
+				missing = missing[1:]
+			}
+			if d.reason == "" || strings.Contains(d.reason, "%!") || strings.Contains(d.reason, "/page") {
+				t.Errorf("%s: the reason is empty, malformed or has a URL: %v", name, d)
+			}
+		}
+		if len(missing) > 0 || (want == nil && len(all) > 0) {
+			t.Errorf("%s: want the states %q in turn, got %v", name, want, all)
 		}
 	}
 }
