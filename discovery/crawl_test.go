@@ -428,3 +428,18 @@ func TestUncompressedTextIsAdviceBesideAWorkingCrawl(t *testing.T) {
 		}
 	})
 }
+
+func TestDecisionsAreShownWithTheirTarget(t *testing.T) {
+	c := newCrawling(t, 3)
+	c.ban(0, "shop.test")
+	c.ban(1, "shop.test")
+	c.count(2, "news.test", traffic.Counts{Requests: 1, Successes: 1})
+	for _, d := range c.Diagnoses() {
+		if want := map[string]int{"shop.test": 1}[d.Target]; len(d.Decisions) != want {
+			t.Fatalf("%s has the decisions %v, want %d", d.Target, d.Decisions, want)
+		}
+		for _, one := range d.Decisions {
+			c.says("/targets/"+d.Target, one.Change, one.Reason)
+		}
+	}
+}

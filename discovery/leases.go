@@ -313,7 +313,7 @@ func showLease(l lease.Lease) wire.Lease {
 		Fallback:      l.Fallback,
 		HasFallback:   l.HasFallback,
 		Pacing: wire.Pacing{
-			IntervalSeconds: l.Pacing.Interval.Seconds(), Scout: l.Pacing.Scout, Fixed: l.Pacing.Fixed,
+			IntervalSeconds: l.Pacing.Interval.Seconds(), Scout: l.Pacing.Scout, Fixed: l.Pacing.Fixed, None: l.Pacing.None,
 			MaxCooldownSeconds: l.Pacing.MaxCooldown.Seconds(), IgnoreRetryAfter: l.Pacing.IgnoreRetryAfter,
 			Repeat: string(l.Pacing.Repeat),
 		},

@@ -31,7 +31,8 @@ import (
 
 // Memory is a [Store] within this process. With a [Log], leases and cooldowns survive the process.
 //
-// It has goroutines only for callbacks, and timers only while a request waits or a probe that one has asked for is due. Each method
+// It has goroutines only for callbacks, and timers only while a request waits, a probe that one has asked for is due, or a decision
+// is to be logged. Each method
 // first ends what has expired, so its result depends on the monotonic clock and not on a cleanup.
 // Only Acquire and Admit wait for anything other than the log.
 //

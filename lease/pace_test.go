@@ -287,3 +287,53 @@ func TestAClientThatReportsOnlyRateLimits(t *testing.T) {
 		}
 	})
 }
+
+func TestPaceNone(t *testing.T) {
+	none := []lease.Rule{{Name: "shop", Pace: lease.PaceNone}}
+	for name, c := range map[string]struct {
+		report lease.Report
+		wait   time.Duration
+	}{
+		"a detected 429": {lease.Report{Outcome: lease.RateLimited, Detected: true}, 0},
+		"a detected ban": {lease.Report{Outcome: lease.Banned, Detected: true}, 0},
+		"a detected 503": {lease.Report{Outcome: lease.Unreachable, Detected: true, Cause: lease.CauseOverloaded}, 0},
+		"a Retry-After":  {lease.Report{Outcome: lease.RateLimited, Detected: true, RetryAfter: time.Minute}, time.Minute},
+		"a declared ban": {lease.Report{Outcome: lease.Banned}, 10 * time.Minute},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			m, began := newMemory(t, lease.Config{Targets: none}, proxy("a", 10)), time.Now()
+			testenv.Check(t, m.Report(t.Context(), awaitShop(t, m).ID, c.report))
+			if l := awaitShop(t, m); time.Since(began) != c.wait || !l.Pacing.None {
+				t.Errorf("%s: the next lease comes after %v with %+v, want it after %v", name, time.Since(began), l.Pacing, c.wait)
+			}
+		})
+	}
+}
+
+func TestPaceNoneKeepsTheLearnedPace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMemory(t, lease.Config{}, proxy("a", 10))
+		for _, outcome := range []lease.Outcome{lease.OK, lease.RateLimited, lease.OK} {
+			testenv.Check(t, m.Report(t.Context(), awaitShop(t, m).ID, lease.Report{Outcome: outcome, Detected: true}))
+		}
+		learned := m.Paces()
+		testenv.Check(t, m.SetTargets([]lease.Rule{{Name: "shop", Pace: lease.PaceNone}}))
+		began := time.Now()
+		for range 5 {
+			testenv.Check(t, m.Report(t.Context(), awaitShop(t, m).ID, lease.Report{Outcome: lease.OK}))
+		}
+		if time.Since(began) > 0 || len(m.Paces()) > 0 {
+			t.Errorf("five leases take %v, at the paces %v", time.Since(began), m.Paces())
+		}
+		testenv.Check(t, m.SetTargets(nil))
+		if len(learned) != 1 || !slices.Equal(m.Paces(), learned) {
+			t.Errorf("the paces are %v, and were %v", m.Paces(), learned)
+		}
+	})
+}
+
+func awaitShop(t *testing.T, m *lease.Memory) lease.Lease {
+	g, err := m.Acquire(t.Context(), lease.Request{Target: "shop", Wait: time.Hour})
+	testenv.Check(t, err)
+	return g.Leases[0]
+}

@@ -201,7 +201,7 @@ func (m *Memory) endCooldowns(p *member, by *slot, r report, now time.Time) {
 
 // learnFromPage passes a success to the pace of its target. p is nil if the proxy is gone.
 func (m *Memory) learnFromPage(p *member, by *slot, r report, now time.Time) {
-	if p == nil || r.key == "" || by.granted.Endpoint.Rotating {
+	if p == nil || r.key == "" || by.granted.Endpoint.Rotating || m.rules.of(r.key).Pace == PaceNone {
 		return
 	}
 	lag := m.throttle.served(p, by, r, now)
@@ -230,6 +230,9 @@ func (m *Memory) presumeFallbackPage(h *held, now time.Time) {
 // p is nil if the proxy is gone.
 func (m *Memory) startCooldown(p *member, by *slot, r report, now time.Time) {
 	rule, last := m.rules.of(r.key), m.cooldowns.latest(p, by, r.key)
+	if rule.ignores(r) && !by.granted.Endpoint.Rotating { // That only changes its exit.
+		return
+	}
 	cooling := last != nil && last.until.After(now)
 	r = r.afterEarlyTrial(m.cooldowns.early.left(last, now))
 	w := window{report: r, by: by, rule: rule, silent: r.kind == noResponse, backoff: m.throttle.learnsFrom(p, by, r, last)}

@@ -69,6 +69,9 @@ const (
 	PaceAuto Pace = "auto"
 	// PaceFixed starts the same cooldown as a ban, and ignores Report.Quota.
 	PaceFixed Pace = "fixed"
+	// PaceNone infers nothing from refusals, so a site with a limit may ban every address. A report with Report.Detected starts a cooldown only for
+	// its Report.RetryAfter, and any other is treated as with [PaceFixed]. A learned pace is ignored, and kept until it expires.
+	PaceNone Pace = "none"
 )
 
 // Repeat says which requests to a target the gateway and package leasehttp may send more than once. A request that has not left yet
@@ -107,7 +110,7 @@ func ValidateRules(rules []Rule) error {
 		check(validRuleName(r.Name), "name: must be a target, a suffix such as *.example.com, or *, of at most %d bytes, not %.64q", maxRuleName, r.Name)
 		check(!seen[r.Name], "name: %.64q has a rule already: merge the two", r.Name)
 		seen[r.Name] = true
-		check(slices.Contains([]Pace{"", PaceAuto, PaceFixed}, r.Pace), "pace: must be auto or fixed, not %.64q", r.Pace)
+		check(slices.Contains([]Pace{"", PaceAuto, PaceFixed, PaceNone}, r.Pace), "pace: must be auto, fixed or none, not %.64q", r.Pace)
 		check(slices.Contains([]Repeat{"", RepeatNone, RepeatDefault, RepeatGET, RepeatPOST}, r.Repeat),
 			"repeat: must be none, default, get or post, not %.64q", r.Repeat)
 		_, selects := parseSelector(r.Selector)
@@ -167,9 +170,17 @@ func (r *rule) rateWith(learned pace.Limits) float64 {
 	return min(1/learned.Spacing.Seconds(), cmp.Or(r.Rate, maxRate))
 }
 
+// learns reports whether refusals may teach a pace.
+func (r *rule) learns() bool { return r.Pace != PaceFixed && r.Pace != PaceNone }
+
+// ignores reports whether a refusal starts no cooldown.
+func (r *rule) ignores(refusal report) bool {
+	return r.Pace == PaceNone && refusal.Detected && r.retryAfter(refusal.RetryAfter) == 0
+}
+
 // mayBackOffForBan reports whether a report is a ban that costs only a backoff at an address which the target has served.
 func (r *rule) mayBackOffForBan(ban report) bool {
-	return ban.Outcome == Banned && ban.Detected && ban.key != "" && r.Pace != PaceFixed && !r.ownCooldown
+	return ban.Outcome == Banned && ban.Detected && ban.key != "" && r.learns() && !r.ownCooldown
 }
 
 // ruleSet finds what applies to a target: its rule, and the order in which it is offered proxies.
@@ -236,7 +247,7 @@ func (s *ruleSet) keyOf(target, part string) targetKey {
 	if part == "" {
 		return whole
 	}
-	if r := s.of(whole); r.limitsProxies() || r.Rate > 0 || r.Pace == PaceFixed {
+	if r := s.of(whole); r.limitsProxies() || r.Rate > 0 || !r.learns() {
 		return whole
 	}
 	return partKey(target, part)

@@ -309,7 +309,7 @@ func (t *sessionTable) exitServed(by *slot, target targetKey, now time.Time) {
 // exitRefused applies a refusal to the vendor session of a lease. A session waits out a rate limit at an exit that a site knows it by.
 func (t *sessionTable) exitRefused(by *slot, r report, rule *rule, now time.Time) {
 	v := by.vendor
-	if r.Outcome != RateLimited || !r.Detected || rule.Pace == PaceFixed || !v.served || !by.granted.Endpoint.login().HasSession() {
+	if r.Outcome != RateLimited || !r.Detected || !rule.learns() || !v.served || !by.granted.Endpoint.login().HasSession() {
 		t.dropExit(v)
 		return
 	}

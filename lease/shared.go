@@ -3,11 +3,14 @@ package lease
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/decision"
 	"github.com/proxyfleet/fleet/internal/limit"
 	"github.com/proxyfleet/fleet/internal/request/history/shared"
+	"github.com/proxyfleet/fleet/lease/internal/pace"
+	"github.com/proxyfleet/fleet/lease/internal/timeline"
 )
 
 // History lets the gateways and transports of the store compare their refusals with each other. They call it themselves; its result
@@ -66,6 +69,42 @@ func (m sharedStore) Unlearn(target, part string) {
 	defer m.unlock()
 	now := m.advance()
 	m.throttle.unlearn(m.direct.paceKey(partKey(target, part)), now)
+}
+
+func (m sharedStore) Scout(target, part, lease string) bool {
+	m.mu.Lock()
+	defer m.unlock()
+	now := m.advance()
+	h := m.leases.findOpen(lease)
+	if h == nil {
+		return false
+	}
+	return m.throttle.paces.Scout(pace.Attempt{Pair: h.proxy.candidate.at(m.rules.keyOf(target, part)), Sent: timeline.Later(h.since, h.admitted), Now: now})
+}
+
+func (m sharedStore) SetChance(target, part string, byChance bool) {
+	m.mu.Lock()
+	defer m.unlock()
+	now, key := m.advance(), m.rules.keyOf(target, part)
+	m.throttle.paces.SetChance(key.String(), byChance, now)
+	if !byChance {
+		return
+	}
+	stillBlocked := func(p *member) bool { return m.throttle.paces.IsBlocked(p.candidate.at(key)) }
+	for c := range m.cooldowns.selected(CooldownFilter{Target: target}, nil) {
+		ofPart := c.target == key || (c.target == key.whole() && c.outcome == Banned)
+		if ofPart && (c.neverServed || c.backoff) && !slices.ContainsFunc(c.exit.proxies, stillBlocked) {
+			m.cooldowns.drop(c)
+		}
+	}
+	m.touched.target(key)
+	m.throttle.adjust(now)
+}
+
+func (m sharedStore) IsChance(target string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.throttle.paces.IsChance(target)
 }
 
 func (m sharedStore) Cooling(visit func(proxy, target, outcome string, since, until time.Time)) {

@@ -121,7 +121,7 @@ type Request struct {
 	// starve the others. A store may ignore it. Defaults to one unnamed client, or over the API to the name of the token.
 	Client string
 	// Part names a part of the target that has a limit of its own, such as one host. [Memory] keeps a learned pace and a quota for
-	// each part, unless the rule of the target sets a limit or [PaceFixed]. Bans hold for all parts. A store may ignore it, and remote
+	// each part, unless the rule of the target sets a limit, [PaceFixed] or [PaceNone]. Bans hold for all parts. A store may ignore it, and remote
 	// ones do. Defaults to the part without a name.
 	Part string
 	// Owner names the team that asks, such as the name of a token. While several have asked within ten minutes, [Memory] keeps a few
@@ -183,6 +183,8 @@ type Pacing struct {
 	Scout bool
 	// Fixed reports whether the target has [PaceFixed].
 	Fixed bool
+	// None reports whether the target has [PaceNone]. JSON omits false, because servers up to 0.9.0 refuse unknown fields.
+	None bool `json:",omitzero"`
 	// IgnoreRetryAfter is that of the target's rule.
 	IgnoreRetryAfter bool
 	// MaxCooldown is that of the target's rule, or 0 for the default of [Config].

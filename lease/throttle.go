@@ -57,7 +57,7 @@ func newThrottle(rules *ruleSet, members memberTable, fallbacks *fallbackTable, 
 
 // limits combines a rule with the learned pace, for the time after a request.
 func (t *throttle) limits(p *member, target targetKey, r *rule, sent time.Time) limits {
-	if !t.paces.Refuses(p.candidate.paceKey(target).String()) || p.candidate.Endpoint.Rotating {
+	if r.Pace == PaceNone || !t.paces.Refuses(p.candidate.paceKey(target).String()) || p.candidate.Endpoint.Rotating {
 		return limits{interval: r.Interval, rate: r.Rate}
 	}
 	v := pace.Attempt{Pair: p.candidate.at(target), Now: sent, Proxies: max(1, t.index.Healthy())}
@@ -77,7 +77,9 @@ func (t *throttle) isPaced(p *member, target targetKey, now time.Time) bool {
 }
 
 // hasRefused reports whether a target has refused a regular proxy or stated a quota, as far as the learned paces remember.
-func (t *throttle) hasRefused(target targetKey) bool { return t.paces.Refuses(target.String()) }
+func (t *throttle) hasRefused(target targetKey) bool {
+	return t.paces.Refuses(target.String()) && t.rules.of(target).Pace != PaceNone
+}
 
 // charge counts one request against the interval and the rate of its target, and returns those.
 func (t *throttle) charge(p *member, target targetKey, r *rule, now time.Time) limits {
@@ -143,7 +145,7 @@ func (t *throttle) presumesPage(h *held) bool {
 func (t *throttle) learnsFrom(p *member, by *slot, r report, last *cooldown) bool {
 	rule := t.rules.of(r.key)
 	switch {
-	case r.key == "", by.granted.Endpoint.Rotating, rule.Pace == PaceFixed:
+	case r.key == "", by.granted.Endpoint.Rotating, !rule.learns():
 		return false
 	case r.Outcome == RateLimited:
 		return r.Detected || rule.Pace == PaceAuto
@@ -345,7 +347,7 @@ func (t *throttle) learned(now time.Time) map[targetKey]LearnedPace {
 	all := map[targetKey]LearnedPace{}
 	for _, s := range t.paces.Summaries(now) {
 		key := targetKey(s.Target).regular()
-		if t.fallbacks.direct.paceKey(key).String() != s.Target {
+		if t.fallbacks.direct.paceKey(key).String() != s.Target || t.rules.of(key).Pace == PaceNone {
 			continue
 		}
 		p := LearnedPace{Target: key.name(), RefusedAt: s.RefusedAt, Slowed: s.Slowed, Confirmed: s.Confirmed, AtOnce: s.MaxConcurrent, Quota: Quota(s.Quota)}
@@ -404,7 +406,7 @@ func (l limits) steady(r *rule) time.Duration {
 
 // pacing describes the limits to the holder of a lease.
 func (l limits) pacing(r *rule) Pacing {
-	p := Pacing{Interval: l.steady(r), Scout: l.learned.Scout, Fixed: r.Pace == PaceFixed, IgnoreRetryAfter: r.IgnoreRetryAfter, Repeat: r.Repeat}
+	p := Pacing{Interval: l.steady(r), Scout: l.learned.Scout, Fixed: r.Pace == PaceFixed, None: r.Pace == PaceNone, IgnoreRetryAfter: r.IgnoreRetryAfter, Repeat: r.Repeat}
 	if r.MaxCooldown != defaultMaxCooldown {
 		p.MaxCooldown = r.MaxCooldown
 	}

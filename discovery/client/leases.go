@@ -231,7 +231,7 @@ func read(w wire.Lease) (lease.Lease, error) {
 		Fallback:    w.Fallback,
 		HasFallback: w.HasFallback,
 		Pacing: lease.Pacing{
-			Interval: wire.Fractional(w.Pacing.IntervalSeconds), Scout: w.Pacing.Scout, Fixed: w.Pacing.Fixed,
+			Interval: wire.Fractional(w.Pacing.IntervalSeconds), Scout: w.Pacing.Scout, Fixed: w.Pacing.Fixed, None: w.Pacing.None,
 			MaxCooldown: wire.Fractional(w.Pacing.MaxCooldownSeconds), IgnoreRetryAfter: w.Pacing.IgnoreRetryAfter,
 			Repeat: lease.Repeat(w.Pacing.Repeat),
 		},

@@ -97,3 +97,18 @@ func TestAcceptedCrawlNeedsAReason(t *testing.T) {
 		t.Error("a crawl without a reason is accepted")
 	}
 }
+
+func TestWorstRunOfAWorseCrawlIsExplained(t *testing.T) {
+	crawls := []*crawl{{name: "shop"}, {name: "accepted"}}
+	worse := noisy(1, func(r *run, seed int) { r.Lost += 100 + map[int]float64{7: 10}[seed] })
+	if err := measureAll(t.Context(), crawls, noisy(1, unchanged), worse); err != nil {
+		t.Fatal(err)
+	}
+	var out strings.Builder
+	err := explain(t.Context(), &out, crawls, map[string]string{"accepted": "a reason"}, func(_ context.Context, name string, seed int) ([]string, error) {
+		return []string{fmt.Sprint(name, "/", seed)}, nil
+	})
+	if got := out.String(); err != nil || !strings.Contains(got, "shop/7") || strings.Contains(got, "accepted") {
+		t.Errorf("got %q, %v", got, err)
+	}
+}

@@ -108,7 +108,7 @@ func (l *Log) trim(h *history) {
 
 // enqueue has a record written. It drops the record if the logger is stuck.
 func (l *Log) enqueue(r *Record) {
-	if l.logger == nil || len(l.unwritten) >= maxRecords || !l.logger.Enabled(context.Background(), slog.LevelDebug) {
+	if l.logger == nil || len(l.unwritten) >= maxRecords {
 		return
 	}
 	l.unwritten = append(l.unwritten, r)
@@ -119,7 +119,11 @@ func (l *Log) enqueue(r *Record) {
 }
 
 func (l *Log) onTimer() {
-	l.write(time.Now())
+	if l.isEnabled() {
+		l.write(time.Now())
+	} else {
+		l.Flush() // no record need wait for its count
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.writing = len(l.unwritten) > 0
@@ -128,12 +132,18 @@ func (l *Log) onTimer() {
 	}
 }
 
+// isEnabled may be called once a record is queued.
+func (l *Log) isEnabled() bool { return l.logger.Enabled(context.Background(), slog.LevelDebug) }
+
 // Flush writes all records to the logger that it has not got yet. The caller must hold no lock.
 func (l *Log) Flush() { l.write(time.Now().Add(mergeTime)) }
 
 // write logs the records that are complete at some time. Each keeps its own time.
 func (l *Log) write(at time.Time) {
 	for _, r := range l.takeComplete(at) {
+		if !l.isEnabled() {
+			return
+		}
 		line := slog.NewRecord(r.Time, slog.LevelDebug, "decision", 0)
 		line.Add("target", r.Target, "from", r.From, "to", r.To, "reason", r.Text())
 		_ = l.logger.Handler().Handle(context.Background(), line) // as a Logger does

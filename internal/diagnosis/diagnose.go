@@ -59,6 +59,10 @@ func (f *Facts) withRefusals(all []finding) []finding {
 		add(f.tunnels())
 		return all // advice on paces and on more proxies would be wrong
 	}
+	if add(f.chance()) {
+		add(f.waits(false, false))
+		return f.withLosses(all, true) // the worst addresses would pass for banned
+	}
 	flaky := f.Minute.Denied+f.Minute.Errors < several && !f.quotaHolds() && add(f.flaky()) // a pace is then its effect, and shows no limit
 	limited, banned := !flaky && add(f.limit()), add(f.banned())
 	if !limited && add(f.outage()) {

@@ -95,6 +95,11 @@ func TestDiagnose(t *testing.T) {
 		"leases without reports":         {func(f *Facts) { f.Minute = Tally{Grants: 5} }, "unknown", "5 leases, but no result"},
 		"a pace that hinders no request": {func(f *Facts) { f.Learned = lease.LearnedPace{Interval: time.Second, Confirmed: true} }, "working", ""},
 
+		"chance":                {func(f *Facts) { f.ByChance, f.Minute.Denied = true, 290 }, "slowed chance", "about half of the requests at any pace"},
+		"chance with 503":       {func(f *Facts) { f.ByChance, f.Minute.Errors = true, 700 }, "slowed chance", "about 70%"},
+		"chance that has ended": {func(f *Facts) { f.ByChance = true }, "working", ""},
+		"chance and a limit":    {both(limited(neutral), func(f *Facts) { f.ByChance = true }), "slowed limit", ""},
+
 		"limit for each address":    {limited(own), "slowed limit_per_address", "12 proxies, the fleet can get about 330 pages a minute"},
 		"limit, and few sessions":   {both(limited(own), func(f *Facts) { f.Used = 6 }), "slowed limit_per_address", "uses only 6 of 12"},
 		"limit for all":             {limited(shared), "slowed limit_in_total", "More addresses would not help"},

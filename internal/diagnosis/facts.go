@@ -49,6 +49,9 @@ type Facts struct {
 	// MayRotate reports whether a proxy of the crawl is treated as one address, although that is not known.
 	MayRotate bool
 
+	// ByChance reports whether the fleet has found that the site refuses a share of the requests at any pace.
+	ByChance bool
+
 	// Learned is what the lease store knows about the limits of the target, and Rule the rule that applies to it. Both may be zero.
 	Learned   lease.LearnedPace
 	Rule      lease.Rule

@@ -29,7 +29,7 @@ func All(j *Journal, store *lease.Memory) []traffic.Diagnosis {
 				j.label(f.SuspectProxy)
 			}
 			d := Diagnose(*f)
-			d.Decisions = decisionsAbout(target, store)
+			d.Decisions = j.decisionsAbout(target, store)
 			all = append(all, d)
 		})
 		if !intact {
@@ -43,8 +43,23 @@ func All(j *Journal, store *lease.Memory) []traffic.Diagnosis {
 	return all
 }
 
-func decisionsAbout(target string, store *lease.Memory) (all []traffic.Decision) {
-	for _, r := range store.History().Decisions.Of(target) {
+// decisionsAbout returns the decisions about a target, with the labels of their proxies.
+func (j *Journal) decisionsAbout(target string, store *lease.Memory) (all []traffic.Decision) {
+	records := store.History().Decisions.Of(target)
+	var proxies []string
+	for _, r := range records {
+		if r.Address != "" && !slices.Contains(proxies, r.Address) {
+			proxies = append(proxies, r.Address)
+		}
+	}
+	labels := proxies
+	if j.Labels != nil && len(proxies) > 0 {
+		labels = j.Labels(proxies...)
+	}
+	for _, r := range records {
+		if i := slices.Index(proxies, r.Address); i >= 0 {
+			r.Address = labels[i]
+		}
 		all = append(all, traffic.Decision{At: r.Time.UTC().Truncate(time.Millisecond), Change: r.To, Reason: printable(r.Text())})
 	}
 	return all
@@ -68,6 +83,7 @@ func gather(j *Journal, store *lease.Memory) map[string]*Facts {
 	rules, gone := RulesByName(store.Rules()), outOfService(store, available)
 	for target, f := range all {
 		f.Healthy, f.Cooling, f.Rule = available.Healthy, available.Healthy-available.Usable(target), rules.Of(target)
+		f.ByChance = store.History().Status.IsChance(target)
 		f.addCooldowns(cooling[target], j)
 		f.Banned, f.Unreached = slices.DeleteFunc(f.Banned, gone), slices.DeleteFunc(f.Unreached, gone)
 		sortNamed(f.Banned)

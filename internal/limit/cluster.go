@@ -15,8 +15,8 @@ const (
 	longest = longMemory
 	// leastAttempts keeps the first few attempts at a site from showing anything.
 	leastAttempts = 24
-	// mostChance is the largest share of refusals that is taken for chance.
-	mostChance = 0.25
+	// mostUntested is the largest share of refusals that is excused without trying a slower pace. [Chance] has the result of that.
+	mostUntested = 0.25
 )
 
 // Sample counts the refusals among some attempts.
@@ -47,10 +47,10 @@ func (d Doubt) Excess(s, before Sample) float64 {
 // byChance returns how likely so many refusals come within so few attempts, from a refusal on, if the site refuses at random. A result
 // above enough is only a lower bound.
 func byChance(s, before Sample, enough float64) float64 {
-	// The share of refusals is known only roughly. Without earlier attempts it is taken for mostChance, and it is never above that.
-	a, b := float64(before.Refusals)+1, float64(before.Attempts-before.Refusals)+1/mostChance-1
+	// The share of refusals is known only roughly. Without earlier attempts it is taken for mostUntested, and it is never above that.
+	a, b := float64(before.Refusals)+1, float64(before.Attempts-before.Refusals)+1/mostUntested-1
 	const certain = 1e6 // so many attempts leave no doubt about a share
-	return min(within(s, a, b, enough), within(s, certain*mostChance, certain*(1-mostChance), enough))
+	return min(within(s, a, b, enough), within(s, certain*mostUntested, certain*(1-mostUntested), enough))
 }
 
 // within sums the beta negative binomial distribution: the share of refusals is like that among a refusals and b pages. It stops

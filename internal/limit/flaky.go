@@ -55,9 +55,9 @@ func (d *Drops) Note(dropped, afterDrop bool, load Load) (shown bool) {
 func (d *Drops) count(dropped, afterDrop bool, load Load) {
 	switch {
 	case d.flaky, load == FullSpeed:
-		d.unpaced = d.unpaced.with(dropped)
+		d.unpaced = d.unpaced.With(dropped)
 	case load == Slowed && !afterDrop:
-		d.paced = d.paced.with(dropped)
+		d.paced = d.paced.With(dropped)
 	}
 	d.series++
 	if !dropped {
@@ -79,8 +79,8 @@ func (d *Drops) areRarerAtPace() bool {
 	return d.unpaced.Attempts >= flakyTest/2 && d.unpaced.odds() > loadFactor*d.paced.odds()
 }
 
-// with returns the sample with a further attempt. It halves a long one, so that old attempts count less.
-func (s Sample) with(refused bool) Sample {
+// With returns the sample with a further attempt. It halves a long one, so that old attempts count less.
+func (s Sample) With(refused bool) Sample {
 	if s.Attempts >= memory/2 {
 		s = Sample{s.Refusals / 2, s.Attempts / 2}
 	}

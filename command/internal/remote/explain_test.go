@@ -328,3 +328,14 @@ func TestRoughly(t *testing.T) {
 		}
 	}
 }
+
+func TestDecisionsAreExplained(t *testing.T) {
+	c := api(t)
+	c.Diagnoses = func() []traffic.Diagnosis {
+		at := time.Date(2026, 1, 2, 14, 3, 9, 0, time.Local)
+		return []traffic.Diagnosis{{Target: "shop.test", Decisions: []traffic.Decision{{At: at, Change: "paused", Reason: "refusals"}}}}
+	}
+	if got := strings.Join(strings.Fields(calling(t, c, "explain", "shop.test").stdout), " "); !strings.Contains(got, "14:03:09 paused refusals") {
+		t.Errorf("the decision is missing in %q", got)
+	}
+}

@@ -29,14 +29,11 @@ const (
 	bansConfirmed
 )
 
-func (v banVerdict) String() string {
-	return [...]string{"no bans", "bans suspected", "bans confirmed"}[v]
-}
-
 // bans is what a site has shown about bans of single addresses. An address is proven while its last answer is a page. The crawls of TestBans
 // fail without it.
 type bans struct {
 	verdict banVerdict
+	shown   bool // see set
 	log     *decision.Recorder
 
 	selective          bool // the site has served one address after it has refused unproven ones
@@ -90,11 +87,14 @@ func (b *bans) review() {
 	}
 }
 
-// set is the only function that changes the verdict.
+// set is the only function that changes the verdict. The first answers of a crawl change that back and forth, so the record says only whether
+// confirmed bans concern any address.
 func (b *bans) set(to banVerdict, evidence string) {
-	if to != b.verdict {
-		b.log.Change(b.verdict.String(), to.String(), decision.Because("%s; %d of %d blamed ones have returned", evidence, b.returned, b.reported))
-		b.verdict = to
+	b.verdict = to
+	if shown := to == bansConfirmed && b.reported > b.returned; shown != b.shown {
+		names := map[bool]string{false: "bans in doubt", true: "bans confirmed"}
+		b.log.Change(names[b.shown], names[shown], decision.Because("%s; %d of %d blamed ones have returned", evidence, b.returned, b.reported))
+		b.shown = shown
 	}
 }
 

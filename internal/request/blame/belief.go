@@ -14,11 +14,10 @@ const believedAfter = 4
 // request may miss a limit on one route. It is no hold: the requests for other URLs go on. The tests of slowlimit_test.go in
 // internal/tests/yield fail without it.
 type belief struct {
-	until   time.Time // the end of the latest pause
-	next    time.Time // when a URL that has waited may be tried
-	since   int       // the number of the last attempt at the site before it
-	state   beliefState
-	ofBurst bool // the pause is for many refusals
+	until time.Time // the end of the latest pause
+	next  time.Time // when a URL that has waited may be tried
+	since int       // the number of the last attempt at the site before it
+	state beliefState
 }
 
 // beliefState keeps a site whose URLs always answer 429 from a second pause.
@@ -32,7 +31,7 @@ const (
 )
 
 func (b beliefState) String() string {
-	return [...]string{"wait helped", "URLs wait", "wait failed"}[b]
+	return [...]string{"no URL waits", "URLs wait", "wait failed"}[b]
 }
 
 // setBelief is the only function that changes the state of the belief.
@@ -59,7 +58,6 @@ func (s *site) pauseLimited(refusals []*refusal, now time.Time) bool {
 		return false
 	}
 	s.setBelief(awaiting, describe(refusals, ", which may be a slow limit"), now)
-	s.belief.ofBurst = len(refusals) > fewRefusals
 	for _, r := range refusals {
 		if r.isBelievable() {
 			r.wait = waiting
@@ -85,11 +83,6 @@ func (s *site) believe(r *refusal, attempts int, now time.Time) bool {
 	return due && s.pauseLimited(own, now)
 }
 
-// covers reports whether a request was at its 429s when the pause began. limitedAt is as in [Visit]. A burst has more refusals than a site remembers.
-func (b *belief) covers(limitedAt time.Time) bool {
-	return b.state == awaiting && b.ofBurst && !limitedAt.IsZero() && !limitedAt.After(b.until.Add(-minPause))
-}
-
 // hasWaited reports whether a URL was given a pause, and has not been served since.
 func (s *site) hasWaited(url digest) bool {
 	return slices.ContainsFunc(s.refusals, func(r *refusal) bool { return r.url == url && r.wait == waiting && !r.isCleared() })
@@ -97,9 +90,9 @@ func (s *site) hasWaited(url digest) bool {
 
 // pauseLeft returns how long the retry of a URL must still wait. After the pause they pass one by one, until the first answer shows whether it
 // has helped. A bucket would otherwise refuse most of them again.
-func (s *site) pauseLeft(url digest, limitedAt, now time.Time) time.Duration {
+func (s *site) pauseLeft(url digest, now time.Time) time.Duration {
 	b := &s.belief
-	if b.state != awaiting || !(b.covers(limitedAt) || s.hasWaited(url)) || s.needsNoPause() {
+	if b.state != awaiting || !s.hasWaited(url) || s.needsNoPause() {
 		return 0
 	}
 	left := max(b.next.Sub(now), 0)
@@ -112,8 +105,7 @@ func (s *site) pauseLeft(url digest, limitedAt, now time.Time) time.Duration {
 // needsNoPause reports whether a limit was confirmed since the pause began, so that the pace takes its place, or whether the site has served so
 // many other URLs that waiting only keeps workers from more.
 func (s *site) needsNoPause() bool {
-	refused := sampleOf(s.since(s.belief.since, ofSite), ofSite, func(r *refusal) bool { return !r.repeated }).Refusals
-	pages := min(maxPages/4+refused, maxPages) // a bucket serves a few URLs, and refuses the next
+	const pages = maxPages / 4
 	return s.confirmedAt.After(s.belief.until.Add(-minPause)) || (len(s.pages) >= pages && s.pages[len(s.pages)-pages].number > s.belief.since)
 }
 
@@ -135,9 +127,9 @@ func (s *site) outlastsPause() bool {
 
 // endPause takes the earlier refusals of a page's URL. If that has waited, the pause has helped, which confirms the refusals of all that have.
 // Those of a single URL may be chance, and are left to the comparisons.
-func (s *site) endPause(cleared []*refusal, limitedAt, now time.Time) []Refusal {
+func (s *site) endPause(cleared []*refusal, now time.Time) []Refusal {
 	waits := func(r *refusal) bool { return r.wait == waiting }
-	if !slices.ContainsFunc(cleared, waits) && !s.belief.covers(limitedAt) {
+	if !slices.ContainsFunc(cleared, waits) {
 		return nil
 	}
 	s.setBelief(believing, decision.Because("a URL that had waited after its 429s was served"), now)
@@ -150,21 +142,28 @@ func (s *site) endPause(cleared []*refusal, limitedAt, now time.Time) []Refusal 
 		}
 	}
 	s.reviewBadURLs()
-	if len(countByURL(waited)) <= 1 || s.isOfPart(waited) {
+	if len(countByURL(waited)) == 1 || s.isOfPart(waited) {
 		return nil
 	}
 	return s.confirmAll(waited, workedLater)
 }
 
-// noteLimitPassed takes a page, with the earlier refusals of its URL.
-func (v *Visit) noteLimitPassed(cleared []*refusal, now time.Time) {
-	if !v.limitedAt.IsZero() || slices.ContainsFunc(cleared, (*refusal).isBelievable) {
-		v.site.limitPassed = now
+// isAmongLimited reports whether a URL is refused again while others get 429 and are then served. A limit that is not confirmed yet would use up
+// its retries.
+func (s *site) isAmongLimited(r *refusal) bool {
+	if !r.isBelievable() || !r.repeated || s.badURLs {
+		return false
 	}
+	first := slices.IndexFunc(s.refusals, func(own *refusal) bool { return own.url == r.url && !own.isCleared() })
+	return first >= 0 && slices.ContainsFunc(s.refusals[first:], func(other *refusal) bool { return other.isBelievable() && other.isCleared() })
 }
 
-// isAmongLimited reports whether a request is refused again while others get 429 and are then served. A limit that is not confirmed yet would use up
-// its retries.
-func (v *Visit) isAmongLimited(r *refusal) bool {
-	return r.isBelievable() && !v.site.badURLs && v.site.limitPassed.After(v.limitedAt)
+// isInBurst reports whether a 429 belongs to a burst of which the site refuses most, and whose retries have not yet been in vain. That has more
+// refusals than a site remembers, and a bucket may serve its canary request. TestMirrorOnABusyMachine of internal/tests/yield fails without it.
+func (s *site) isInBurst(r *refusal) bool {
+	if !r.isBelievable() || s.served == 0 || s.debts.budget(r.Kind, s.attempts, false) != Ample {
+		return false
+	}
+	latest := s.since(s.attempts-maxRefusals, ofSite)
+	return len(countByURL(latest)) > fewRefusals && s.totals.cleared[r.Kind] > 0
 }

@@ -8,6 +8,7 @@
 // [Visit.Weigh] compares all other refusals across requests, and confirms only those that nothing but the address explains:
 //
 //	is it chance?       refusals must come closer together than they have before     compare.go
+//	                    and a slowdown must lower their share                        chance.go
 //	is it the URL?      the URL must be served at another address, or later          compare.go
 //	is it the client?   other clients, hosts and paths must be refused too           compare.go
 //	is it the site?     after a series, requests wait, and a canary request is sent  outage.go
@@ -26,8 +27,8 @@
 //   - A 429 is believed first: its URL waits once before it is blamed (belief.go).
 //   - A bar keeps one URL or one caller from one proxy for a time.
 //
-// Each state changes in one function, which takes the reason and records it with package decision: Visit.setHold, site.setBelief, site.setBadURLs
-// and bans.set.
+// Each state changes in one function, which takes the reason and records it with package decision: Visit.setHold, site.setBelief, site.setBadURLs,
+// Visit.setChance and bans.set.
 //
 // The comment of a rule says which behavior of sites it serves, and names a test that fails without it, if one is known. A "crawl" there is
 // a simulated crawl in internal/tests/yield.

@@ -74,6 +74,11 @@ func (c *caution) notePage(a *address, now time.Time) (needless bool) {
 	return needless
 }
 
+// stillFears reports whether a refusal is the 429 of a limit that may ban. Tolerance for the denials of a bot check says nothing about that.
+func (c *caution) stillFears(r *refusal) bool {
+	return r.Kind == classify.Limited && r.isReported() && r.isCleared() && !slices.Contains(c.tolerated, r.Kind)
+}
+
 // wasBlocked reports whether an address was refused without a page for long. That may have been a short ban.
 func wasBlocked(a *address) bool {
 	first := a.refusals[0]

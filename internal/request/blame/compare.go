@@ -33,7 +33,7 @@ func (s *site) compare(r *refusal, c *caller) []Refusal {
 	if cluster := s.cluster(s.isCleared); len(cluster) > 0 && !s.isOfPart(cluster) {
 		return s.confirmAll(cluster, ", too close together for chance")
 	}
-	if (s.isOverrun(r.Kind) || s.hasDoubled()) && !s.isOfPart(s.refusals) {
+	if s.isOverrun(r.Kind) && !s.isOfPart(s.refusals) {
 		return s.confirmAll(s.refusals, ", too large a share for chance")
 	}
 	own := s.ownCluster(r, c)
@@ -68,7 +68,7 @@ func (s *site) servesMostSince(first *refusal) bool {
 	if len(s.pages) == 0 {
 		return false
 	}
-	after := max(first.arrived, s.pages[0].number-1) // the pages of the same burst show nothing
+	after := max(first.number[ofSite], s.pages[0].number-1)
 	pages := 0
 	for _, p := range s.pages {
 		if p.number > after {
@@ -84,15 +84,6 @@ func (s *site) servesMostSince(first *refusal) bool {
 // limit on concurrent requests are too even to form a cluster. TestSteadyRefusalsGetOneSlowdown fails without it.
 func (s *site) isOverrun(answer classify.Kind) bool {
 	return s.confirmed == 0 && s.forgotten > 0 && s.bans.verdict != bansConfirmed && s.totals.share(answer, answer == classify.Limited && s.belief.state == refuted) > overrunShare
-}
-
-// hasDoubled reports whether the share of refusals at a pace is twice the lowest since the last confirmation. A pace that shortens may raise it
-// too slowly for a cluster. TestRefusalsThatGrowAtAPaceAreConfirmed fails without it.
-func (s *site) hasDoubled() bool {
-	if s.confirmed == 0 || s.interval == 0 || 2*(s.attempts-s.forgotten) >= s.widestSpan {
-		return false
-	}
-	return 2*sampleOf(s.refusals, ofSite, (*refusal).isCleared).Refusals > maxRefusals
 }
 
 // ownCluster returns the latest refusals of one address, if the other addresses show that they are too many for chance. Sites ban or limit

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
@@ -212,14 +213,18 @@ func TestWhoDecides(t *testing.T) {
 	}
 }
 
-// A pace that passes a common limit raises the share of refusals so slowly that they form no cluster.
+// A pace that passes a limit raises the share of refusals so slowly that they form no cluster. Each confirmation slows it by a tenth.
 func TestRefusalsThatGrowAtAPaceAreConfirmed(t *testing.T) {
 	inCrawl(t, func(t *testing.T, c *crawl) {
+		c.pacing.Interval = time.Second
 		confirms := func(refusals, pagesBetween int) (confirmed bool) {
 			for range refusals {
-				confirmed = strings.Contains(c.step("paced *429 *200"), ":") || confirmed
+				if strings.Contains(c.step("*429 *200"), ":") {
+					confirmed = true
+					c.pacing.Interval += c.pacing.Interval / 10
+				}
 				for range pagesBetween {
-					c.step("paced +100ms *200")
+					c.step("+100ms *200")
 				}
 			}
 			return confirmed

@@ -33,10 +33,12 @@ type Config struct {
 // noStore stands for a store whose paces are out of reach.
 type noStore struct{}
 
-func (noStore) SaveReach(_, _, _ string)     {}
-func (noStore) LoadReach(_, _ string) string { return "" }
-func (noStore) EndCaution(_, _ string)       {}
-func (noStore) Unlearn(_, _ string)          {}
+func (noStore) SaveReach(_, _, _ string)      {}
+func (noStore) LoadReach(_, _ string) string  { return "" }
+func (noStore) EndCaution(_, _ string)        {}
+func (noStore) Unlearn(_, _ string)           {}
+func (noStore) Scout(_, _, _ string) bool     { return false }
+func (noStore) SetChance(_, _ string, _ bool) {}
 
 // History remembers the results of recent requests, in bounded memory. It is safe for concurrent use. Its methods do not panic: after a fault of
 // its own it forgets the target and returns zero values, with which a request goes on.

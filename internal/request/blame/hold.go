@@ -101,7 +101,7 @@ func (h *hold) isAbandoned(host digest, now time.Time) bool {
 func (h *hold) state() string {
 	switch {
 	case h == nil:
-		return "resumed"
+		return "running"
 	case h.cause == causeCaller:
 		return "client paused"
 	case h.cause == causeSite:

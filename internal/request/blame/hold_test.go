@@ -43,12 +43,12 @@ func TestOutage(t *testing.T) {
 				c.run(warm + script("known="+status[:min(3, len(status))]+"\n3x *"+status+" = ..."))
 				for last := time.Now(); time.Since(began) < 10*time.Minute; last = time.Now() {
 					c.step("*" + status)
-					want := min(max(last.Sub(began)/4, time.Second), 30*time.Second)
+					want := min(max(last.Sub(began)/4, time.Second), 29*time.Second)
 					if turn := time.Since(last); (turn - want).Abs() > 100*time.Millisecond {
 						t.Fatalf("after %v a turn takes %v, want %v", last.Sub(began), turn, want)
 					}
 				}
-				c.run("*200 = wait/30s\n50x *200")
+				c.run("*200 = wait/29s\n50x *200")
 			})
 		})
 	}

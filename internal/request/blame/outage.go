@@ -316,15 +316,18 @@ func askedUntil(series []*refusal, a Answer, now time.Time) time.Time {
 }
 
 // endHoldAfterPage ends the hold that a page has passed. If the page was refused before, the pause has helped, as it does at a rate limit. That
-// confirms the series. TestClusters fails without it.
-func (v *Visit) endHoldAfterPage(a Answer, cleared bool) []Refusal {
+// confirms the series, unless most of it has another answer. TestClusters fails without it.
+func (v *Visit) endHoldAfterPage(a Answer, cleared []*refusal) []Refusal {
 	h, l := v.passed(a)
 	if h == nil {
 		return nil
 	}
 	s, series, cause := v.site, h.suspected(), h.hold.cause
 	v.reopen(h, l)
-	if !cleared || cause != causeUnknown || len(series) == 0 || s.isOfPart(series) {
+	alike := sampleOf(series, ofSite, func(r *refusal) bool {
+		return slices.ContainsFunc(cleared, func(own *refusal) bool { return own.Kind == r.Kind })
+	})
+	if 2*alike.Refusals < len(series) || cause != causeUnknown || len(series) == 0 || s.isOfPart(series) {
 		return nil
 	}
 	return s.confirmAll(series, workedLater)

@@ -46,7 +46,7 @@ func (c *callerQuota) note(a Answer, q lease.Quota, attempts int, now time.Time)
 		c.arrived = attempts
 	}
 	c.answered = max(c.answered, number)
-	if !c.isShared() || q.Reset == 0 || a.Pacing.Fixed || now.Before(c.disabled) {
+	if !c.isShared() || q.Reset == 0 || a.Pacing.Fixed || a.Pacing.None || now.Before(c.disabled) {
 		c.count = limit.Quota{}
 		return c.isShared()
 	}

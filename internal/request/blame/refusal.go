@@ -36,13 +36,14 @@ type refusal struct {
 	scope
 	url      digest
 	number   Number
-	arrived  int // the attempts at the site when it arrived
 	previous int // the number at the site of the previous refusal of its confirmed cluster, or 0
 	at       time.Time
 	address  *address
+	interval time.Duration // of its lease
 
 	// These are facts as of its arrival.
 	run           runPlace
+	lone          loneness
 	banned        bool // its address seems banned
 	repeated      bool // the URL was refused before for no known cause, so that this refusal may show nothing new
 	keepsSession  bool // its session should keep the address

@@ -22,20 +22,18 @@ type site struct {
 	used time.Time
 	log  decision.Recorder
 
-	pages       []page        // the latest
-	reopened    int           // the value of attempts when a page has last ended its hold
-	asked       time.Duration // the longest Retry-After of late that was not that of a URL
-	totals      totals
-	limitPassed time.Time // when a request has last got its page after a 429
-	waitHelped  bool      // it has served a URL long after refusing it
-	badURLs     bool      // a refusal is blamed on its URL, and no page has shown that to be wrong
+	pages      []page        // the latest
+	reopened   int           // the value of attempts when a page has last ended its hold
+	asked      time.Duration // the longest Retry-After of late that was not that of a URL
+	totals     totals
+	waitHelped bool // it has served a URL long after refusing it
+	badURLs    bool // a refusal is blamed on its URL, and no page has shown that to be wrong
 
 	// The last cluster of the whole site that was confirmed.
 	confirmedAt    time.Time
 	confirmed      int  // the number of the last attempt that was sent at the pace before it
 	unprovenFrom   int  // the number at which it begins, until it is known whether slowing down has helped
 	slowdownHelped bool // it has, at least once
-	widestSpan     int  // the most attempts that the remembered refusals have spanned since it or an outage, or 0
 
 	hadOutage       bool          // it has refused all requests of a hold
 	interval        time.Duration // at which its last refusal has come
@@ -44,6 +42,8 @@ type site struct {
 	bans             bans
 	steering         steering
 	belief           belief
+	chance           chance
+	pacedChance      pacedChance
 	assets           joinedAssets
 	canary           canary
 	caution          caution
@@ -56,15 +56,17 @@ type site struct {
 // address is what a target has answered one proxy lately.
 type address struct {
 	tally
-	proxy         string
-	bans          *bans         // of its site
-	lastPage      int           // the number at the site of its latest page
-	turn          int           // the value of steering.turns at its last turn
-	reported      bool          // a refusal was confirmed, and no later attempt was served
-	refusedCanary bool          // its latest canary request was refused, and no page has followed
-	dropped       bool          // its latest attempt has ended without an answer
-	usual         time.Duration // 0 while unknown
-	blockPages    int           // suspected ones in a row
+	proxy           string
+	bans            *bans         // of its site
+	lastPage        int           // the number at the site of its latest page
+	turn            int           // the value of steering.turns at its last turn
+	reported        bool          // a refusal was confirmed, and no later attempt was served
+	refusedCanary   bool          // its latest canary request was refused, and no page has followed
+	dropped         bool          // its latest attempt has ended without an answer
+	usual           time.Duration // 0 while unknown
+	run             int           // its refusals in a row, including those by chance
+	answers, slowed limit.Sample  // its latest ones, and those during a clear slowdown
+	blockPages      int           // suspected ones in a row
 }
 
 // load returns the speed of an attempt of the address at some interval.
@@ -123,13 +125,6 @@ func (s *site) setBadURLs(bad bool, why decision.Reason) {
 	names := map[bool]string{false: "URLs cleared", true: "URLs blamed"}
 	s.log.Change(names[s.badURLs], names[bad], why)
 	s.badURLs = bad
-}
-
-// noteSpread updates widestSpan after a refusal.
-func (s *site) noteSpread() {
-	if s.forgotten > s.settled {
-		s.widestSpan = max(s.widestSpan, s.attempts-s.forgotten)
-	}
 }
 
 // clear notes that a URL was served, and returns its earlier refusals. These are cleared: their URL was not the cause.
@@ -220,7 +215,7 @@ func (s *site) confirmAll(cluster []*refusal, evidence string) []Refusal {
 	s.settled = s.attempts
 	s.confirmed = s.attempts
 	s.confirmedAt = time.Now()
-	s.widestSpan = 0
+	s.pacedChance.Rearm()
 	reports := s.confirm(cluster)
 	for _, r := range unproven {
 		r.state = provisional
@@ -255,7 +250,6 @@ func (s *site) confirmOutage(series []*refusal, ofKey bool) (all []Refusal) {
 	}
 	s.settled = s.attempts
 	s.hadOutage = true
-	s.widestSpan = 0
 	return all
 }
 
@@ -291,7 +285,7 @@ func (s *site) reviewSlowdown() {
 		return
 	}
 	if !s.slowdownHelped {
-		s.log.Change("limit suspected", "refusals ended", decision.Because("%d of the %d requests since the backoffs were refused", after.Refusals, after.Attempts))
+		s.log.Change("limit suspected", "backoffs helped", decision.Because("%v in %v since", decision.N(after.Refusals, "refusal"), decision.N(after.Attempts, "request")))
 	}
 	s.unprovenFrom, s.slowdownHelped = 0, true
 	for _, r := range claim {
@@ -299,6 +293,22 @@ func (s *site) reviewSlowdown() {
 			r.state = upheld
 		}
 	}
+}
+
+// forgetLimit lets a later limit be found as if it were the first, because chance explains the refusals so far.
+func (s *site) forgetLimit() {
+	s.setBadURLs(false, decision.Because("chance explains the refusals"))
+	s.refusals = nil
+	s.forgotten = 0
+	s.debts = nil
+	s.totals = totals{}
+	s.caution = caution{}
+	s.pacedChance = pacedChance{}
+	s.interval = 0
+	s.confirmed = 0
+	s.unprovenFrom = 0
+	s.slowdownHelped = false
+	s.hadOutage = false
 }
 
 // narrow confines the limit of a site to the section or the host of a scope, if the refusals allow that.

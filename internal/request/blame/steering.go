@@ -53,6 +53,8 @@ func (v *Visit) Preferred() []string {
 	switch h, _ := v.holding(); {
 	case v.Session:
 		return nil
+	case s.chance.scout.address != nil && v.begun == 0:
+		return []string{s.chance.scout.address.proxy}
 	case h != nil && !v.mayBeWave():
 		return nil
 	case h != nil, v.begun > 1 && mayBan:

@@ -44,19 +44,24 @@ type Visit struct {
 	Page
 	Caller
 	scope
-	targetName string
-	client     digest
-	home       bool
-	asset      bool
-	once       bool
-	begun      int // the attempts
-	site       *site
-	who        *caller   // what the site has answered its caller
-	underWay   int       // the attempts that have begun, and are not weighed yet
-	limitedAt  time.Time // when it has got its first 429 that is worth a wait
-	heldAt     time.Time // since when it waits for the quota of its caller
-	turnOf     *hold     // whose turn it has last taken, or nil
-	checks     *hold     // for which it sends a canary request, or nil
+	targetName  string
+	client      digest
+	home        bool
+	asset       bool
+	unpaced     bool // its target has [lease.PaceNone]
+	once        bool
+	begun       int      // the attempts
+	firstNumber int      // of those, at the site
+	byChance    int      // the refusals that chance explains
+	lone        loneness // of the latest answer
+	site        *site
+	who         *caller       // what the site has answered its caller
+	underWay    int           // the attempts that have begun, and are not weighed yet
+	askedAt     time.Time     // when it has last asked for its turn
+	waited      time.Duration // for the proxy of its latest attempt, at a site that has had a backoff
+	heldAt      time.Time     // since when it waits for the quota of its caller
+	turnOf      *hold         // whose turn it has last taken, or nil
+	checks      *hold         // for which it sends a canary request, or nil
 }
 
 func (v *Visit) address(proxy string, now time.Time) *address {
@@ -85,6 +90,14 @@ func (v *Visit) Recall(proxy string) Past {
 		p.Fetched, p.ForbiddenURLs = false, 0
 	}
 	return p
+}
+
+// Record is like [Page.Record]. Under [lease.PaceNone] a refusal makes neither its URL nor its proxy suspect.
+func (v *Visit) Record(attempts []Attempt) {
+	if v.unpaced {
+		attempts = slices.DeleteFunc(slices.Clone(attempts), func(a Attempt) bool { return a.Compared && a.Kind != classify.Unanswered })
+	}
+	v.Page.Record(attempts)
 }
 
 // Follows returns, once, the lease that has just sent the client to a URL, or "". Sites bind signed links to the address that has got the
@@ -123,9 +136,10 @@ func (v *Visit) Hold() Wait {
 	now := v.lock()
 	defer v.unlock()
 	v.locate(now)
+	v.askedAt = now
 	h, _ := v.holding()
 	if h == nil && v.begun > 0 {
-		if left := v.site.pauseLeft(v.url, v.limitedAt, now); left > 0 {
+		if left := v.site.pauseLeft(v.url, now); left > 0 {
 			return Wait{For: left, Asked: left} // a part of it would not help
 		}
 	}
@@ -216,6 +230,9 @@ func (v *Visit) Begin(proxy string, rotating bool) (n Number, patience time.Dura
 	defer v.unlock()
 	v.underWay++
 	v.begun++
+	if v.site.bans.reported > 0 && !v.askedAt.IsZero() {
+		v.waited = now.Sub(v.askedAt)
+	}
 	a := v.address(proxy, now)
 	if !rotating { // its next exit is another one, so there is nothing to compare
 		v.site.attempts++
@@ -223,6 +240,7 @@ func (v *Visit) Begin(proxy string, rotating bool) (n Number, patience time.Dura
 		v.site.steering.takeTurn(a)
 		v.who.attempts++
 		n = Number{v.site.attempts, a.attempts, v.who.attempts}
+		v.firstNumber = cmp.Or(v.firstNumber, n[ofSite])
 		if s := v.site; now.Sub(s.confirmedAt) < firstHold { // the new pace holds only from an address's next request on
 			s.settled, s.confirmed = s.attempts, s.attempts
 		}

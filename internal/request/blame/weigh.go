@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/decision"
 	"github.com/proxyfleet/fleet/internal/request/classify"
 	"github.com/proxyfleet/fleet/lease"
 )
@@ -55,6 +56,8 @@ type Verdict struct {
 	Final bool
 	// Inconclusive reports whether the refusal says nothing about the URL, because its address is probably banned or at its limit.
 	Inconclusive bool
+	// ByChance reports whether nothing follows from the refusal. A retry needs no pause, and may use the same proxy.
+	ByChance bool
 	// Check is a request to send through the same proxy immediately, if any. The caller passes the result to [Visit.Checked].
 	Check Canary
 }
@@ -66,11 +69,15 @@ func (v *Visit) Weigh(a Answer) Verdict {
 	defer v.unlock()
 	v.underWay = max(v.underWay-1, 0) // an answer may be weighed again
 	v.who.quota.ended = max(v.who.quota.ended, a.Number[ofCaller])
+	if a.Pacing.None {
+		return v.weighUnpaced(a, now)
+	}
 	if !a.Rotating && (a.Shed || a.Kind.Succeeded()) {
 		a.Shed = v.followsLoad(a, now)
 	}
 	switch {
 	case a.Kind.Succeeded():
+		v.weighChance(a, now)
 		confirmed := v.adjustReach(a, v.notePage(a, now), now)
 		return Verdict{Confirmed: append(confirmed, v.spent(now).takeConfirmed(now)...)}
 	case a.Kind == classify.SiteError && !a.Shed:
@@ -79,6 +86,11 @@ func (v *Visit) Weigh(a Answer) Verdict {
 	case a.Rotating, !a.Shed && !a.Kind.Refuses():
 		return Verdict{}
 	}
+	return v.weighRefusal(a, now)
+}
+
+// weighRefusal is Weigh for a refusal at one address.
+func (v *Visit) weighRefusal(a Answer, now time.Time) Verdict {
 	a.RetryAfter = min(a.RetryAfter, a.maxWait()) // or one absurd time would be the measure for all later ones
 	verdict, spent := v.weighSpent(a, now)
 	if spent {
@@ -89,9 +101,12 @@ func (v *Visit) Weigh(a Answer) Verdict {
 		v.bar(a, now)
 		return Verdict{Compared: true, Final: true}
 	}
+	if v.weighChance(a, now) {
+		return v.retryByChance(a, now)
+	}
 	r := v.addRefusal(a, now)
 	verdict = v.noteRefusal(r, a, now)
-	verdict.Inconclusive = (v.site.bans.excuseURL(r, v.site.served) || v.isAmongLimited(r)) && !v.Session
+	verdict.Inconclusive = (v.site.bans.excuseURL(r, v.site.served) || v.site.isAmongLimited(r) || v.site.isInBurst(r)) && !v.Session
 	verdict.Confirmed = v.adjustReach(a, verdict.Confirmed, now)
 	verdict.Compared = v.decides(a, now)
 	return verdict
@@ -121,15 +136,39 @@ func (v *Visit) decides(a Answer, now time.Time) bool {
 	return true
 }
 
-// notePage returns the refusals that a page confirms.
-func (v *Visit) notePage(a Answer, now time.Time) []Refusal {
-	s, at := v.site, v.address(a.Proxy, now)
+// weighUnpaced is Weigh under [lease.PaceNone]. It compares nothing, and leaves a Retry-After to [Judge].
+func (v *Visit) weighUnpaced(a Answer, now time.Time) Verdict {
+	v.unpaced = true
+	if h, _ := v.holding(); h != nil {
+		v.setHold(h, causeGone, decision.Because("the rule has pace: none"))
+	}
+	switch at := v.address(a.Proxy, now); {
+	case a.Kind.Succeeded():
+		v.noteServed(a, at, now)
+		v.countPage(at, a.Number)
+	case a.Rotating, a.RetryAfter > 0 && a.Kind == classify.Limited:
+	case a.Kind.Refuses(), a.Throttled():
+		return Verdict{Compared: true, ByChance: true}
+	case a.Shed:
+		return Verdict{Compared: v.decides(a, now)}
+	}
+	return Verdict{}
+}
+
+// noteServed records the time of a page, and that its host and its client have had one.
+func (v *Visit) noteServed(a Answer, at *address, now time.Time) {
 	if !a.Body {
-		s.usual.add(a.Took)
+		v.site.usual.add(a.Took)
 		at.usual = smoothed(at.usual, a.Took)
 	}
 	v.h.hosts.put(v.host^v.target.id, true, now)
 	fetch(&v.h.clients, v.client, now).serve(v.target.id, now)
+}
+
+// notePage returns the refusals that a page confirms.
+func (v *Visit) notePage(a Answer, now time.Time) []Refusal {
+	s, at := v.site, v.address(a.Proxy, now)
+	v.noteServed(a, at, now)
 	if a.Rotating { // it has no number, and confirms nothing. But it may be the only proxy that is left to end a hold.
 		if h, l := v.holding(); h != nil && now.Add(-a.Took).After(h.hold.started) {
 			v.reopen(h, l)
@@ -140,24 +179,26 @@ func (v *Visit) notePage(a Answer, now time.Time) []Refusal {
 	var cleared []*refusal
 	if !s.blockPageProxies.doubts(at, now) { // a block page says nothing about its URL
 		cleared = s.clear(v.url)
-		v.noteLimitPassed(cleared, now)
 	}
 	s.waitHelped = s.waitHelped || (len(cleared) > 0 && now.Sub(cleared[0].at) > minPause)
-	confirmed := s.endPause(cleared, v.limitedAt, now)
+	confirmed := s.endPause(cleared, now)
 	v.reviewCanary(cleared, now)
 	confirmed = append(confirmed, v.addRetryAfter(cleared, now)...)
-	confirmed = append(confirmed, v.endHoldAfterPage(a, len(cleared) > 0)...)
+	confirmed = append(confirmed, v.endHoldAfterPage(a, cleared)...)
 	s.bans.notePage(at, cleared, s.series(ofSite))
 	v.countPage(at, a.Number)
 	s.totals.addPage(cleared)
 	s.reviewSlowdown()
 	needless := s.caution.notePage(at, now)
-	if needless {
+	if needless && !slices.ContainsFunc(s.refusals, s.caution.stillFears) {
 		v.h.config.Store.EndCaution(v.targetName, s.part)
 	}
 	for _, r := range cleared {
 		confirmed = append(confirmed, s.compare(r, v.who)...)
 	}
+	confirmed = append(confirmed, s.confirmIfTooQuick(a.Pacing.Interval, cleared)...)
+	s.chance.noteCleared(cleared...)
+	v.beginTestIfDue(a, at, now)
 	return confirmed
 }
 
@@ -200,17 +241,18 @@ func (v *Visit) addRefusal(a Answer, now time.Time) *refusal {
 	s, at := v.site, v.address(a.Proxy, now)
 	r := &refusal{
 		Refusal: Refusal{Proxy: a.Proxy, Lease: a.Lease, Kind: a.Kind, RetryAfter: a.RetryAfter, NeverServed: at.served == 0, Overloaded: a.Overloaded(), Limit: a.Spent.Limit},
-		scope:   v.scope, url: v.url, number: a.Number, arrived: s.attempts, at: now, address: at,
+		scope:   v.scope, url: v.url, number: a.Number, at: now, address: at, interval: a.Pacing.Interval,
 	}
 	r.Part = s.part
+	r.lone = v.lone
 	s.bans.noteRefusal(r, s.served)
 	r.Inferred = v.isInferred(a)
 	if a.Final && a.Kind == classify.Limited && !r.Inferred {
 		r.ofURL = urlCleared
+		s.chance.noteCleared(r)
 	}
 	if v.isBelievable(a) && !s.bans.isRepeatedBy(r) {
 		r.wait = mayWait
-		v.limitedAt = cmp.Or(v.limitedAt, now)
 	}
 	r.keepsSession = v.keepsSession(r)
 	if v.Session && r.Inferred && a.isTooMany() { // the bar outlasts any hold, and a session does not move for one URL
@@ -224,7 +266,6 @@ func (v *Visit) addRefusal(a Answer, now time.Time) *refusal {
 	}
 	s.totals.addRefusal(r)
 	s.add(r, ofSite, maxRefusals)
-	s.noteSpread()
 	at.add(r, ofAddress, fewRefusals)
 	v.who.add(r, ofCaller, v.who.refusalLimit())
 	v.bar(a, now)
@@ -247,7 +288,7 @@ func (v *Visit) noteRefusal(r *refusal, a Answer, now time.Time) (verdict Verdic
 	s := v.site
 	if h, l := v.passed(a); h != nil {
 		verdict = v.notePassed(h, l, a, now)
-		verdict.Final = h.hold.isTested(now) && v.turnOf == h.hold // others were waiting for a proxy when it began
+		verdict.Final = h.hold.isTested(now) && !s.isInBurst(r) && v.turnOf == h.hold // others were waiting for a proxy when it began
 		if verdict.Final {
 			r.retries = maxRetries
 		}

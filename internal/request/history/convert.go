@@ -127,12 +127,12 @@ func decodeTurn(t protocol.Turn) Turn {
 
 func encodeVerdict(v Verdict) protocol.Verdict {
 	reported := convertAll(v.Reported, func(r Reported) protocol.Reported { return protocol.Reported(r) })
-	return protocol.Verdict{Past: protocol.Past(v.Past), Compared: v.Compared, Held: v.Held, Final: v.Final, Inconclusive: v.Inconclusive, Check: string(v.Check), Reported: reported}
+	return protocol.Verdict{Past: protocol.Past(v.Past), Compared: v.Compared, Held: v.Held, Final: v.Final, Inconclusive: v.Inconclusive, ByChance: v.ByChance, Check: string(v.Check), Reported: reported}
 }
 
 func decodeVerdict(v protocol.Verdict) Verdict {
 	reported := convertAll(v.Reported, func(r protocol.Reported) Reported { return Reported(r) })
-	return Verdict{Past: blame.Past(v.Past), Compared: v.Compared, Held: v.Held, Final: v.Final, Inconclusive: v.Inconclusive, Check: blame.Canary(v.Check), Reported: reported}
+	return Verdict{Past: blame.Past(v.Past), Compared: v.Compared, Held: v.Held, Final: v.Final, Inconclusive: v.Inconclusive, ByChance: v.ByChance, Check: blame.Canary(v.Check), Reported: reported}
 }
 
 func encodeRetryAdvice(a RetryAdvice) protocol.RetryAdvice {

@@ -161,7 +161,7 @@ func (v *local) weigh(a *Answer) (verdict Verdict, confirmed []blame.Refusal) {
 		return verdict, nil
 	}
 	compared := v.compare(a)
-	verdict = Verdict{Past: verdict.Past, Compared: compared.Compared, Held: compared.Held, Final: compared.Final, Inconclusive: compared.Inconclusive, Check: compared.Check}
+	verdict = Verdict{Past: verdict.Past, Compared: compared.Compared, Held: compared.Held, Final: compared.Final, Inconclusive: compared.Inconclusive, ByChance: compared.ByChance, Check: compared.Check}
 	confirmed = worthReporting(compared.Confirmed)
 	for _, refusal := range confirmed {
 		if slices.ContainsFunc(v.attempts, func(own numbered) bool { return own.lease == refusal.Lease }) {

@@ -107,9 +107,9 @@ type Answer struct {
 
 // Verdict is what follows from an answer. The fields are those of [blame.Verdict] and [blame.Attempt].
 type Verdict struct {
-	Past                                blame.Past
-	Compared, Held, Final, Inconclusive bool
-	Check                               blame.Canary
+	Past                                          blame.Past
+	Compared, Held, Final, Inconclusive, ByChance bool
+	Check                                         blame.Canary
 	// Reported are the refusals of this request that the history has just reported to the store.
 	Reported []Reported
 }

@@ -62,6 +62,8 @@ type Verdict struct {
 	Excused bool
 	// Inconclusive reports whether its refusal says nothing about its URL, so that it uses up no retry either.
 	Inconclusive bool
+	// ByChance reports whether nothing follows from its refusal, so that the next attempt needs neither a pause nor another proxy.
+	ByChance bool
 	// Final reports whether the client should get its answer, without another attempt.
 	Final bool
 	// MovedLink reports whether its signed link may have been issued to another address.

@@ -130,6 +130,7 @@ func (h *hearing) compare(ctx context.Context, a *Attempt, result classify.Resul
 	a.past.ServedTarget = a.past.ServedTarget || result.BrokeOff // the proxy has reached the site, so one failure shows little
 	v.Final = v.Final || weighed.Final
 	v.Inconclusive = weighed.Inconclusive
+	v.ByChance = weighed.ByChance
 	if weighed.Check != "" {
 		answer.Canary = new(h.canary(ctx, a, weighed.Check))
 		weighed = h.Visit.Weigh(ctx, answer)

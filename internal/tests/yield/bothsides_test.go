@@ -130,9 +130,19 @@ func refusedSessions() []named {
 func quickAnswers() []named {
 	blocked := when(func(r *request) bool { return r.from%3 == 0 }, redirect("/geo"))
 	polled := crawl{answers: firstOf(blockPages, blocked), url: func(int) (string, string) { return shopPage(0) }, workers: 1}
+	waitingRoom := func(r *request) *answer {
+		switch {
+		case r.from%2 == 0:
+			return nil
+		case strings.HasSuffix(r.path, "?room"):
+			return page(seconds(5))
+		}
+		return redirect(r.path + "?room")
+	}
 	slow := when(func(r *request) bool { return r.from%2 != 0 }, page(seconds(3)))
 	return []named{
 		{"quick-block-pages", goal{ratio: 0.9, lost: 1}, polled},
+		{"slow-behind-redirects", goal{ratio: 2}, crawl{answers: waitingRoom, workers: 2}},
 		{"quick-behind-redirects", goal{ratio: 1.5}, crawl{answers: firstOf(signedLinks(1), slow), workers: 2}},
 	}
 }

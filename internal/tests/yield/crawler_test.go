@@ -34,6 +34,7 @@ type crawl struct {
 	exits   []exit // defaults to usual proxies in one network
 	shuffle bool   // the seed decides the order of the exits
 	signs   lease.Signs
+	pace    lease.Pace
 
 	ownContext bool // the store has a wrapper that gives each report a new context
 
@@ -43,6 +44,7 @@ type crawl struct {
 	queries   bool                                 // each URL has a query
 	posts     bool                                 // each page is a POST to one URL
 	timeout   int                                  // of a request in seconds; defaults to 30
+	wait      int                                  // for a proxy in seconds; defaults to that of leasehttp
 	header    func(h http.Header, worker, run int) // adds to each request
 	cookies   bool                                 // a jar for each try
 	sessions  bool                                 // each worker keeps its proxy

@@ -74,8 +74,9 @@ func TestDecisions(t *testing.T) {
 	for name, want := range map[string][]string{
 		"clean":                        nil,
 		"limit":                        {"limit suspected", "slowed to", "scout"},
-		"down503":                      {"paused", "outage suspected", "resumed"},
+		"down503":                      {"paused", "outage suspected", "running"},
 		"fixed403":                     {"URLs blamed"},
+		"hard-site":                    {"slowed to", "testing for chance", "chance", "full speed"},
 		"geo403":                       {"cooldown"},
 		"bans-p20-w4-50-wave-429-ever": {"slowed to", "scout", "bans at any pace", "full speed"},
 	} {

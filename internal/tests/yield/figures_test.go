@@ -15,14 +15,14 @@ import (
 )
 
 var (
-	figures = flag.String("figures", "", `the crawl that TestFigures runs, such as "limit", "site-7" or "list-7"; "names" lists the named ones`)
+	figures = flag.String("figures", "", `the crawl that TestFigures runs, such as "limit", "site-7", "list-7" or "cell-7"; "names" lists the named ones`)
 	clock   = flag.Int("jitter", 0, "changes the fleet's random numbers in TestFigures, and nothing else")
 )
 
 // namedCrawls returns the crawls that have a goal, which are compared with the last release.
 func namedCrawls() []named {
 	return slices.Concat(messyCrawls(), usualSites(), fail2banFleets(), limiters(), recoveries(), stalls(), lookAlikes(), banCrawls(), longCrawls(),
-		kindsOfCrawlers(), crowds(), strictLimits(), bursts(), restartCrawls(), gatewayCrawls(), bothSides(), busyMirrors())
+		kindsOfCrawlers(), crowds(), strictLimits(), bursts(), restartCrawls(), gatewayCrawls(), bothSides(), busyMirrors(), chanceCrawls(), slowLimits())
 }
 
 func crawlNamed(t *testing.T, name string) named { return crawlNamedIn(t, namedCrawls(), name) }
@@ -75,6 +75,9 @@ func crawlWithSeed(t *testing.T, name string, seed int) crawl {
 		return draw(site).with(withLuck)
 	case err == nil && kind == "list":
 		return draw(site).asList().with(withLuck)
+	}
+	if n, err := strconv.Atoi(number); err == nil && kind == "cell" {
+		return drawnScoreCells()[n].crawl(300).with(func(c *crawl) { c.seed = seed })
 	}
 	return crawlNamed(t, name).crawl.with(func(c *crawl) { c.seed = seed })
 }

@@ -36,8 +36,8 @@ type sessionKey struct{}
 // newFleet returns a fleet whose proxies work until ctx ends. The log may be nil.
 func newFleet(ctx context.Context, t *testing.T, s *site, log lease.Log) *fleet {
 	config := lease.Config{Log: log, RandomStart: true, Logger: s.decisionLogger()}
-	if s.signs != (lease.Signs{}) {
-		config.Targets = []lease.Rule{{Name: "*", Blocked: s.signs}}
+	if s.signs != (lease.Signs{}) || s.pace != "" {
+		config.Targets = []lease.Rule{{Name: "*", Blocked: s.signs, Pace: s.pace}}
 	}
 	store, err := lease.NewMemory(config)
 	testenv.Check(t, err)
@@ -48,6 +48,7 @@ func newFleet(ctx context.Context, t *testing.T, s *site, log lease.Log) *fleet 
 	audit := newAudit(t, s, store)
 	skewed := skewedStore{store, audit}
 	c := leasehttp.Config{Store: skewed, Base: &http.Transport{DialContext: audit.counting(s.dialer(ctx))}, Logger: audit.logger()}
+	c.Wait = seconds(s.wait)
 	if s.ownContext {
 		c.Store = detachedStore{skewed}
 	}

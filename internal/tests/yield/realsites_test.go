@@ -73,6 +73,7 @@ func busyMirrors() (all []named) {
 	for _, load := range []time.Duration{30 * time.Millisecond, 100 * time.Millisecond, 300 * time.Millisecond, 600 * time.Millisecond} {
 		c := mirror(nginxLimits()["strict"], 50)
 		c.exits, c.load = slices.Repeat([]exit{{trip: 2 * time.Millisecond}}, c.proxies), load
+		c.wait = 120 // as in the gateway, whose runs do not repeat
 		all = append(all, named{name: fmt.Sprint("mirror-load-", load), crawl: c})
 	}
 	return all

@@ -103,3 +103,31 @@ func isDocument(r *request) bool { return !strings.HasSuffix(r.path, "/") }
 func nearSite(b behaviour, proxies, workers int) crawl {
 	return crawl{answers: b, exits: slices.Repeat([]exit{{trip: 5 * time.Millisecond}}, proxies), workers: workers, once: true, timeout: 180, length: 1800}
 }
+
+// The pace keeps shortening for hours, and the refusals that this earns must not pass for chance.
+func TestSlowLimitKeepsFewRefusals(t *testing.T) {
+	testenv.LongSimulation(t)
+	economize(t)
+	runNamed(t, slowLimits())
+}
+
+// slowLimits allow ten pages a minute, and count the second of two hours.
+func slowLimits() []named {
+	const allowed = 5 * 10 * 60
+	site := func(noise float64) crawl {
+		answers := firstOf(atRandom(noise, 429), perSecond(1.0/6).behaviour())
+		counting := func(r *request) *answer {
+			if r.at < time.Hour {
+				r.refusals = 0
+			}
+			return answers(r)
+		}
+		return crawl{answers: counting, proxies: 5, workers: 4, once: true, warmUp: 3600, length: 7200}
+	}
+	badRuns := badURLs(0.08, 10, refuse(429)).with(func(c *crawl) { c.answers, c.proxies, c.workers, c.length = firstOf(fail2ban(), c.answers), 6, 4, 600 })
+	return []named{
+		{"slow-limit", goal{percent: 90, allowed: allowed, refusals: allowed * 7 / 100}, site(0)},
+		{"slow-limit-noise", goal{percent: 90, allowed: allowed}, site(0.03)},
+		{"fail2ban-bad-runs", goal{ratio: 2, noBan: true, bans: 4}, badRuns},
+	}
+}

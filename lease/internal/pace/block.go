@@ -144,7 +144,7 @@ func (s *site) shuns(a *address) bool {
 
 // isApart reports whether the target serves others while it refuses an address, and is not known to have a limit.
 func (s *site) isApart(a *address) bool {
-	return s.shuns(a) || (s.bans.kind != curedBlocks && s.accepted.After(a.block.began))
+	return s.shuns(a) || (s.chance.passed && a.block.explained) || (s.bans.kind != curedBlocks && s.accepted.After(a.block.began))
 }
 
 // add takes a refusal.

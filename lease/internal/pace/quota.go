@@ -23,7 +23,7 @@ type Stated struct {
 // TestSecondQuotaSpacesRequests fails without this.
 func (s *site) noteQuota(a *address, v Attempt, q Stated) {
 	if q.Limit > 0 && s.stated.Limit == 0 {
-		s.log.Change("no quota", "quota", decision.Because("the site states a quota of %v", decision.N(q.Limit, "request")))
+		s.log.Change("no quota", "quota", decision.Because("the site states a quota of %v, of which %d are left for %v", decision.N(q.Limit, "request"), q.Remaining, q.Reset))
 	}
 	if q.Limit > 0 {
 		s.stated, s.statedAt = q, v.Now

@@ -43,6 +43,7 @@ type site struct {
 	refusalKinds refusalKinds
 	bans         bans
 	relapses     relapses
+	chance       chanceTest
 	scout        scout
 	concurrency  concurrency
 
@@ -164,6 +165,9 @@ func (s *site) limitsOf(v Attempt) Limits {
 		if a == s.bans.test.scout {
 			l.Scout, l.MaxConcurrent = true, s.bans.test.concurrency()
 		}
+		if a == s.chance.scout {
+			l.MaxConcurrent = s.chance.concurrency()
+		}
 		l.Scout = l.Scout || s.trustsRefusals(v.Now)
 		if l.Counted {
 			l.Steady = s.short.within(a.quota, v.Now)
@@ -173,7 +177,7 @@ func (s *site) limitsOf(v Attempt) Limits {
 		}
 	}
 	l.Steady = l.Interval
-	if fresh > 0 && l.Interval > 0 && s.bans.test.scout == nil {
+	if fresh > 0 && l.Interval > 0 && s.bans.test.scout == nil && s.chance.scout == nil {
 		rate := s.rate + float64(max(v.Proxies-s.paced, 0))/fresh.Seconds() + s.spareRate()
 		// Long backoffs lower the rate, but a proxy that joins must not wait for them.
 		l.Spacing = max(l.Spacing, min(scale(time.Second, 1/(minSlowdown*rate)), max(fresh, maxOutageSpacing)))
@@ -196,7 +200,7 @@ func (s *site) spareRate() float64 {
 // TestALowerLimitIsNotTakenForNoise fails without this.
 func (s *site) intervalOf(a *address, v Attempt) time.Duration {
 	switch l := &s.lesson; {
-	case a == s.bans.test.scout:
+	case a == s.bans.test.scout, a == s.chance.scout:
 		return a.quota.Interval(v.InFlight, v.Now)
 	case a == s.scout.address:
 		return s.scoutInterval(a, v)
@@ -265,12 +269,20 @@ func (s *site) serve(a *address, v Attempt, q Stated) (reopened bool) {
 		s.undoIfFutile(v.Now)
 		s.noteLongCycle(a)
 		s.noteQuota(a, v, q)
-		s.advanceBanTest(a, v)
-		s.advanceScout(a, v)
+		s.advanceScouts(a, v)
 		s.count(a)
 		s.saveIfDue(a, v.Now)
 	}
 	return reopened
+}
+
+// advanceScouts takes a page. During a test for chance, no other scout would learn of its refusals.
+func (s *site) advanceScouts(a *address, v Attempt) {
+	s.advanceChanceTest(a, v.Now)
+	if s.chance.scout == nil {
+		s.advanceBanTest(a, v)
+		s.advanceScout(a, v)
+	}
 }
 
 // speedUp shortens the interval of an address after a page, unless a quota has held it back instead. A site may allow more than
@@ -299,6 +311,8 @@ func (s *site) speedUp(a *address, v Attempt) {
 // TestBansAtOneCountKeepTheOthersSlow fails without this.
 func (s *site) progressFactor(a *address, now time.Time) float64 {
 	switch {
+	case s.chance.scout != nil:
+		return 0
 	case s.bans.kind == harshLimit:
 		return 1.0 / harshDelay
 	case s.scout.cheap:
@@ -425,7 +439,7 @@ func (s *site) slowDown(a *address, v Attempt, r Refusal, unrelated bool) {
 	s.noteRefused(a, v, r)
 	s.setBlock(a, &block{began: v.Now, next: a.learner, confirmed: r.Confirmed}, reasonOf(a, r))
 	s.refusalKinds.beginBlock(a, r.Kind, unrelated, v.Now)
-	known := s.classifyBlock(a, v)
+	known := s.chance.explains(r) || s.classifyBlock(a, v)
 	a.block.explained = a.block.unrelated || s.explains(a, v) || known
 	a.blocks++
 	if !a.block.explained && !r.Confirmed {
@@ -490,7 +504,11 @@ func (s *site) explains(a *address, v Attempt) bool {
 		return spent
 	}
 	s.scout.refused = true
-	s.postponeScout(decision.Because("the scout was refused after %v, so the pace stays", decision.N(s.scout.pages, "page")), v.Now)
+	why := decision.Because("the scout was refused, so the limit holds")
+	if s.meanInterval() > 0 {
+		why = decision.Because("the scout was refused, so the limit holds; pages have brought the pace to %v", s.meanInterval())
+	}
+	s.postponeScout(why, v.Now)
 	if spent {
 		s.quotasTested = v.Now.Add(TTL)
 	}

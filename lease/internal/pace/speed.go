@@ -11,14 +11,15 @@ const (
 	minLag, maxLag = 30 * time.Second, 4 * time.Minute
 	// So many addresses, and a quarter of all, never lag: the load must not fall on the fastest few.
 	fewestLeft = 3
+	// So many pages in a row show a site that redirects every request.
+	allRedirected = 16
 )
 
 // speeds compares the times of a target's answers.
 type speeds struct {
-	// Pages behind a redirect have a usual time of their own. A block page there is quick, and would make all good addresses lag.
-	// TestQuickBlockPagesKeepNoAddressOut of internal/tests/yield fails without that.
-	usual, redirected time.Duration
-	lagging           int
+	usual      time.Duration
+	lagging    int
+	redirected int // the latest pages in a row
 }
 
 // speed is how fast a target answers one address.
@@ -36,20 +37,9 @@ func (t *speeds) judge(s *speed, took time.Duration, follows bool, addresses int
 		return 0
 	}
 	took = min(took, maxLag)
-	usual := &t.usual
-	if follows {
-		usual = &t.redirected
-	}
-	switch {
-	case *usual == 0:
-		*usual = took
-	case took < *usual:
-		*usual = max(scale(*usual, stepDown), took)
-	default:
-		*usual = min(scale(*usual, stepUp)+1, took)
-	}
+	t.note(took, follows)
 	again := s.slow
-	s.slow = took > max(slowFactor*(*usual), *usual+slowBy)
+	s.slow = t.usual > 0 && took > max(slowFactor*t.usual, t.usual+slowBy)
 	switch {
 	case !s.slow:
 		t.clear(s)
@@ -66,5 +56,23 @@ func (t *speeds) clear(s *speed) {
 	if s.lag > 0 {
 		s.lag = 0
 		t.lagging--
+	}
+}
+
+// note moves the usual time. A page behind a redirect does so only where all pages are: a block page there is quick, and would make all good addresses
+// lag. TestQuickBlockPagesKeepNoAddressOut of internal/tests/yield has both cases.
+func (t *speeds) note(took time.Duration, follows bool) {
+	t.redirected++
+	if !follows {
+		t.redirected = 0
+	}
+	switch {
+	case follows && t.redirected < allRedirected:
+	case t.usual == 0:
+		t.usual = took
+	case took < t.usual:
+		t.usual = max(scale(t.usual, stepDown), took)
+	default:
+		t.usual = min(scale(t.usual, stepUp)+1, took)
 	}
 }

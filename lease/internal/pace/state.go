@@ -53,6 +53,12 @@ func (s *site) setBanScout(a *address, why decision.Reason) {
 	s.bans.test.scout = a
 }
 
+// setChanceScout lets an address test at full speed whether refusals are chance, or none if a is nil.
+func (s *site) setChanceScout(a *address, why decision.Reason) {
+	s.recordScout(s.chance.scout, a, why)
+	s.chance = chanceTest{scout: a}
+}
+
 func (s *site) recordScout(last, next *address, why decision.Reason) {
 	if next != nil {
 		s.log.ChangeAddress(next.proxy, "paced", "scout", why)
@@ -69,6 +75,16 @@ func (s *site) setBlock(a *address, b *block, why decision.Reason) {
 		s.log.ChangeAddress(a.proxy, "backoff", "in use", why)
 	}
 	a.block = b
+}
+
+// judgeSpeed returns the result of speeds.judge.
+func (s *site) judgeSpeed(a *address, took time.Duration, follows bool) time.Duration {
+	before := a.speed.lag
+	lag := s.speeds.judge(&a.speed, took, follows, len(s.addresses))
+	if before == 0 && lag > 0 {
+		s.log.ChangeAddress(a.proxy, "in use", "used last", decision.Because("an address took %v for a page, and others take %v", took, s.speeds.usual))
+	}
+	return lag
 }
 
 // set changes the limit on concurrent requests.

@@ -10,6 +10,7 @@
 //   - A refusal of another kind than that of the limit (kind.go), the ban of a single address (ban.go) and errors that go on at any pace
 //     (relapse.go) leave no slowdown behind.
 //   - A slowdown after bans is tested by one address at full speed, and undone if that is served (bantest.go).
+//   - So is a slowdown that has not lowered the share of refusals (chance.go).
 //   - A quota that the target states, or that follows from a Retry-After, is spent without refusals (quota.go).
 //   - One address runs ahead from time to time, and so shows whether the limit still holds (scout.go).
 //
@@ -160,7 +161,8 @@ func (t *Table) Served(v Attempt, took time.Duration, q Stated) Page {
 		t.markLimiting(s)
 	}
 	reopened := s.serve(a, v, q)
-	return Page{Reopened: reopened, Scouts: a == s.bans.test.scout && s.bans.test.fetched == 0, Counted: a.quota.Limit > 0, Lag: s.speeds.judge(&a.speed, took, v.Follows, len(s.addresses))}
+	scouts := (a == s.bans.test.scout && s.bans.test.fetched == 0) || (a == s.chance.scout && s.chance.fetched == 1)
+	return Page{Reopened: reopened, Scouts: scouts, Counted: a.quota.Limit > 0, Lag: s.judgeSpeed(a, took, v.Follows)}
 }
 
 // Refusal is what the store knows about a refusal.

@@ -62,6 +62,7 @@ type Verdict struct {
 	Compared     bool       `json:"Compared"`
 	Held         bool       `json:"Held"`
 	Final        bool       `json:"Final,omitzero"`
+	ByChance     bool       `json:"ByChance,omitzero"`
 	Inconclusive bool       `json:"Inconclusive,omitzero"`
 	Check        string     `json:"Check"`
 	Reported     []Reported `json:"Reported"`

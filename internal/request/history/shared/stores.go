@@ -17,6 +17,12 @@ type BlameStore interface {
 	EndCaution(target, part string)
 	// Unlearn undoes the pace of a part, because flaky proxies explain the unanswered attempts that were reported.
 	Unlearn(target, part string)
+	// Scout lets the address of a lease run at full speed, from the report of its page until SetChance. It reports whether it does. If not, the
+	// caller may ask again with its next page.
+	Scout(target, part, lease string) bool
+	// SetChance says whether a part refuses a share of the requests at any pace. If so, the store undoes its pace, and ends the cooldowns that the
+	// site has not asked for and no client has declared.
+	SetChance(target, part string, byChance bool)
 }
 
 // VisitStore is what the visit of a sticky session needs, whose lease may be old or for another target. It is safe for concurrent use.
@@ -42,4 +48,6 @@ type StatusStore interface {
 	Longest(proxy string) (target string, until time.Time, count int)
 	// Suspended reports whether a proxy is suspended.
 	Suspended(proxy string) bool
+	// IsChance reports what BlameStore.SetChance has last said about the pages of a target.
+	IsChance(target string) bool
 }
