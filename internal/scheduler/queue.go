@@ -39,12 +39,12 @@ const (
 // list.
 type queue struct {
 	work    workqueue.TypedRateLimitingInterface[proxy.Key]
-	backoff workqueue.TypedRateLimiter[proxy.Key]          // that of work
-	lanes   map[string]workqueue.TypedInterface[proxy.Key] // by provider; "" for those of none
+	backoff workqueue.TypedRateLimiter[proxy.Key] // that of work
+	lanes   map[string]*lane                      // by provider; "" for those of none. One may be replaced before run.
 	runner  passRunner
 	log     *slog.Logger
-	// workers replaces laneWorkers for some lanes. It is set before run.
-	workers map[string]int
+	// zone returns the zone of a proxy, or "". It may be replaced before run.
+	zone func(proxy.Key) string
 	// gate admits each pass. It may be replaced before run.
 	gate *pause.Gate
 
@@ -68,14 +68,15 @@ func newQueue(runner passRunner, providers []string, intervals reconcile.Interva
 	q := &queue{
 		work:    workqueue.NewTypedRateLimitingQueue[proxy.Key](backoff),
 		backoff: backoff,
-		lanes:   map[string]workqueue.TypedInterface[proxy.Key]{"": workqueue.NewTyped[proxy.Key]()},
+		lanes:   map[string]*lane{"": newLane(laneWorkers)},
+		zone:    func(proxy.Key) string { return "" },
 		runner:  runner,
 		log:     log,
 		gate:    &pause.Gate{},
 		passes:  map[proxy.Key]packedPass{},
 	}
 	for _, name := range providers {
-		q.lanes[name] = workqueue.NewTyped[proxy.Key]()
+		q.lanes[name] = newLane(laneWorkers)
 	}
 	return q
 }
@@ -99,7 +100,7 @@ func (q *queue) addNew(k proxy.Key) {
 func (q *queue) admit() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for len(q.backlog) > 0 && (q.work.Len()+q.lanes[""].Len() < maxAdmitted || q.served.Load() >= backlogTurn) {
+	for len(q.backlog) > 0 && (q.work.Len()+q.lanes[""].depth() < maxAdmitted || q.served.Load() >= backlogTurn) {
 		q.served.Store(0)
 		q.add(q.backlog[0])
 		q.backlog = q.backlog[1:]
@@ -111,33 +112,22 @@ func (q *queue) admit() {
 
 // run makes passes until ctx ends, and returns when the last one has.
 func (q *queue) run(ctx context.Context) {
-	var workers sync.WaitGroup
-	for name, lane := range q.lanes {
-		for range cmp.Or(q.workers[name], laneWorkers) {
-			workers.Go(func() { q.serve(ctx, lane) })
-		}
-	}
-	workers.Go(q.dispatch)
-	<-ctx.Done()
-	q.work.ShutDown()
+	context.AfterFunc(ctx, q.work.ShutDown)
+	q.dispatch(ctx)
 	for _, lane := range q.lanes {
-		lane.ShutDown()
+		lane.close()
 	}
-	workers.Wait()
 }
 
 // dispatch sends each key to its lane.
-func (q *queue) dispatch() {
+func (q *queue) dispatch(ctx context.Context) {
 	for {
 		k, closed := q.work.Get()
 		if closed {
 			return
 		}
 		lane := cmp.Or(q.lanes[q.runner.provider(k)], q.lanes[""])
-		lane.Add(k)
-		if lane.ShuttingDown() {
-			q.work.Done(k)
-		}
+		lane.add(ctx, k, q.zone(k), q.serve)
 		q.admit()
 	}
 }
@@ -146,7 +136,7 @@ func (q *queue) dispatch() {
 func (q *queue) depths() map[string]int {
 	depths := make(map[string]int, len(q.lanes))
 	for name, lane := range q.lanes {
-		depths[name] = lane.Len()
+		depths[name] = lane.depth()
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -154,20 +144,13 @@ func (q *queue) depths() map[string]int {
 	return depths
 }
 
-// serve makes the passes of a lane, one after the other.
-func (q *queue) serve(ctx context.Context, lane workqueue.TypedInterface[proxy.Key]) {
-	for {
-		k, closed := lane.Get()
-		if closed {
-			return
-		}
-		if ctx.Err() == nil {
-			q.served.Add(1)
-			q.admit()
-			q.gate.Do(ctx, func(ctx context.Context) { q.pass(ctx, k) })
-		}
-		lane.Done(k)
-		q.work.Done(k)
+// serve makes the pass of a key whose turn has come in its lane.
+func (q *queue) serve(ctx context.Context, k proxy.Key) {
+	defer q.work.Done(k)
+	if ctx.Err() == nil {
+		q.served.Add(1)
+		q.admit()
+		q.gate.Do(ctx, func(ctx context.Context) { q.pass(ctx, k) })
 	}
 }
 

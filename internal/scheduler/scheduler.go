@@ -67,7 +67,8 @@ func New(c Config) *Scheduler {
 func (s *Scheduler) Run(ctx context.Context) error {
 	r := s.cfg.Reconciler
 	q := newQueue(s.tracker, slices.Collect(maps.Keys(r.Providers)), s.intervals, s.log)
-	q.workers = map[string]int{"": cmp.Or(s.cfg.ExternalWorkers, storeWorkers)}
+	q.lanes[""] = newLane(cmp.Or(s.cfg.ExternalWorkers, storeWorkers))
+	q.zone = s.tracker.zone
 	q.gate = &s.passes
 	s.queue.Store(q)
 

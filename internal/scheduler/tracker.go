@@ -24,16 +24,19 @@ type tracker struct {
 	// reading makes reading and feeding a record one step, so an older snapshot never overwrites a newer one.
 	reading keyLocks
 
-	mu        sync.Mutex // guards the rest; never held during a call of the store
-	feed      *feed
-	filter    *changeFilter
-	providers map[proxy.Key]string             // as last read
-	queued    map[proxy.Key]reconcile.Snapshot // for passes that wait in the queue
+	mu     sync.Mutex // guards the rest; never held during a call of the store
+	feed   *feed
+	filter *changeFilter
+	places map[proxy.Key]place              // as last read
+	queued map[proxy.Key]reconcile.Snapshot // for passes that wait in the queue
 }
+
+// place is where a Managed proxy runs.
+type place struct{ provider, zone string }
 
 func newTracker(r *reconcile.Reconciler, f *feed) *tracker {
 	return &tracker{reconciler: r, feed: f, filter: newChangeFilter(),
-		providers: map[proxy.Key]string{}, queued: map[proxy.Key]reconcile.Snapshot{}}
+		places: map[proxy.Key]place{}, queued: map[proxy.Key]reconcile.Snapshot{}}
 }
 
 // recordChanged handles an event of the store. It reports whether the caller must queue a pass, and whether that is because
@@ -90,7 +93,13 @@ func (t *tracker) instanceChanged(providerName string, in provider.Instance) (pr
 func (t *tracker) provider(k proxy.Key) string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.providers[k]
+	return t.places[k].provider
+}
+
+func (t *tracker) zone(k proxy.Key) string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.places[k].zone
 }
 
 func (t *tracker) pass(ctx context.Context, k proxy.Key) reconcile.Outcome {
@@ -149,9 +158,9 @@ func (t *tracker) read(ctx context.Context, k proxy.Key) reconcile.Snapshot {
 	defer t.mu.Unlock()
 	t.feed.update(ctx, s)
 	if name := s.Provider(); name != "" {
-		t.providers[k] = name
+		t.places[k] = place{name, s.Record.Spec.Placement.Zone}
 	} else if readErr(s) == nil {
-		delete(t.providers, k)
+		delete(t.places, k)
 	}
 	return s
 }
