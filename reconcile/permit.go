@@ -11,9 +11,10 @@ type refusedError string
 
 func (e refusedError) Error() string { return string(e) }
 
-// askPermission calls PermitCreate, unless the proxy has a permission that has not led to an instance yet.
+// askPermission calls PermitCreate, unless the proxy has a permission that has not led to an instance yet. A drain ends that
+// permission, or a pool would get an instance for a member that it has given up.
 func (r *Reconciler) askPermission(ctx context.Context, p *proxy.Proxy) error {
-	if _, unused := r.permitted.Load(p.Key); unused || r.PermitCreate == nil {
+	if _, unused := r.permitted.Load(p.Key); unused && !p.Draining() || r.PermitCreate == nil {
 		return nil
 	}
 	if err := asRefusal(r.PermitCreate(ctx, p)); err != nil {

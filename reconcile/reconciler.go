@@ -45,7 +45,8 @@ type Reconciler struct {
 	// MaxInstances limits the instances of a provider, by its name. Defaults to no limit.
 	MaxInstances map[string]int
 	// PermitCreate is called before an instance is created, concurrently for different proxies. A refusal is shown in the status,
-	// and the call is repeated later. One permission covers all attempts until an instance exists. Defaults to permitting all.
+	// and the call is repeated later. One permission covers all attempts until an instance exists or the proxy drains.
+	// Defaults to permitting all.
 	PermitCreate func(context.Context, *proxy.Proxy) (refusal string, err error)
 	// PermitReplace is called like PermitCreate, before a running instance is taken out of service for a successor. After a refusal
 	// the instance serves on. A permission should ensure that PermitCreate permits the successor. Defaults to permitting all.
