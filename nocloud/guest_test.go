@@ -96,6 +96,7 @@ func TestDebianBecomesProxy(t *testing.T) {
 		{"user's command", "cat /root/ran", "ran once"},
 		{"squid runs", "systemctl is-active squid", "active"},
 		{"squid will run", "systemctl is-enabled squid", "enabled"},
+		{"squid returns after a kill", "systemctl kill -s KILL squid; until [ $(systemctl show --value -p NRestarts squid) = 1 ] && systemctl -q is-active squid; do sleep 1; done; echo back", "back"},
 		{"password file", "stat -c '%A %U:%G' /etc/squid/passwd", "-rw-r----- root:proxy"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -63,3 +63,17 @@ func TestMissingAgentDoesNotRestartSquid(t *testing.T) {
 		t.Errorf("want a failure and one restart, got %v after:\n%s", err, output)
 	}
 }
+
+// TestDebianBecomesProxy kills Squid under a real systemd.
+func TestSquidIsAlwaysRestarted(t *testing.T) {
+	if os.Geteuid() != 0 {
+		testenv.Unavailable(t, errors.New("to mount file systems takes root"))
+	}
+	testenv.Installed(t, "/usr/sbin/squid", "squid")
+	cmd := exec.CommandContext(t.Context(), "unshare", "--mount", "--propagation", "private", "sh", "-c", stubbed)
+	cmd.Env = append(os.Environ(), "FAILURES=0")
+	cmd.Stdin = strings.NewReader(vendorData(t, sample()).Reveal() + "cat /etc/systemd/system/squid.service.d/*.conf\n")
+	if output, err := cmd.Output(); err != nil || !strings.Contains(string(output), "[Service]\nRestart=always\n") {
+		t.Errorf("got %v after:\n%s", err, output)
+	}
+}
