@@ -106,6 +106,7 @@ func parse(c contents, base baseline) (*Set, error) {
 	}
 	b.warnOfPlaceholders()
 	b.warnOfTemplates()
+	b.warnOfCloudInit()
 	b.set.Warnings = b.warnings.all()
 	return b.set, nil
 }
