@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/nocloud"
@@ -67,20 +68,31 @@ func (p *machines) deleteSeed(ctx context.Context, c *client, node string, m mar
 	return c.call(ctx, http.MethodDelete, path, nil, new(upid))
 }
 
-// Run deletes seeds without a machine, every few minutes. The cluster never removes an ISO image with its machine.
+// lastCollection bounds the collection of seeds at the end of Run.
+const lastCollection = 3 * time.Second
+
+// Run deletes seeds without a machine, every few minutes and at its end, because no process may follow a teardown. The cluster never
+// removes an ISO image with its machine.
 func (p *machines) Run(ctx context.Context) error {
 	failing := false
 	for pause.For(ctx, 2*p.settings.delays.Settle) {
-		var err error
-		for _, node := range p.settings.Nodes {
-			err = errors.Join(err, p.collectSeeds(ctx, node))
-		}
+		err := p.collectAllSeeds(ctx)
 		if err != nil && !failing && ctx.Err() == nil {
 			p.logger.WarnContext(ctx, "unused seed images cannot be deleted", "error", backend.Finish(ctx, "delete", err))
 		}
 		failing = err != nil
 	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastCollection)
+	defer cancel()
+	_ = p.collectAllSeeds(ctx) // the next Run tries again
 	return nil
+}
+
+func (p *machines) collectAllSeeds(ctx context.Context) (err error) {
+	for _, node := range p.settings.Nodes {
+		err = errors.Join(err, p.collectSeeds(ctx, node))
+	}
+	return err
 }
 
 func (p *machines) collectSeeds(ctx context.Context, node string) error {
