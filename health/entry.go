@@ -15,6 +15,8 @@ type entry struct {
 	refusals *refusals // of the last probe, or nil
 	exit     *exit     // nil without an exit URL
 
+	unreachable int64 // Snapshot.UnreachableSince in Unix nanoseconds, or 0
+
 	due      time.Time // of the next probe
 	probe    *probe    // the running one, or nil
 	index    int       // in its queue of the schedule

@@ -29,6 +29,10 @@ type Snapshot struct {
 	// Stale reports whether probes have been spared for lack of requests, and none has confirmed the verdict since [Engine.Active] or
 	// [Engine.Confirm] was called.
 	Stale bool
+	// UnreachableSince is the time of the first of the probes, up to Last, that have all failed to connect to the proxy: results of
+	// [PartyDial], and timeouts of [HTTPProber] in that phase. It is zero after any other result that counts,
+	// and after [Engine.Served].
+	UnreachableSince time.Time
 }
 
 // report is the state of a target at its last event.
@@ -41,6 +45,7 @@ type report struct {
 
 func (e *entry) snapshot() Snapshot {
 	s := Snapshot{Verdict: e.report.verdict, Reported: e.report.sample.result(), Last: e.last.result(), Suspect: e.report.suspect, Stale: e.stale}
+	s.UnreachableSince = e.unreachableSince()
 	if e.exit != nil {
 		s.Exit = e.exit.address
 		s.ConstantExit = e.exit.constant

@@ -67,7 +67,11 @@ func (e *Engine) Served(key string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	known, ok := e.lookup(key)
-	if !ok || !known.maySpare() || known.stale {
+	if !ok {
+		return
+	}
+	known.unreachable = 0
+	if !known.maySpare() || known.stale {
 		return
 	}
 	now := time.Now()

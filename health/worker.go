@@ -150,6 +150,7 @@ func (e *Engine) finish(ctx context.Context, p *probe, results []Result, seen *o
 		log = append(log, e.suspicionChanged(g, now)...)
 	}
 	known.count(r)
+	known.noteConnection(results)
 	e.reviewStale(known, now)
 	if r.OK && known.confirm > 0 {
 		known.confirm--

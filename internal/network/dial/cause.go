@@ -20,7 +20,7 @@ import (
 // while".
 func Describe(doing string, err error) string {
 	if IsTimeout(err) {
-		return "timeout while " + doing
+		return timeoutWhile + doing
 	}
 	text := cause(err)
 	if text == "" && doing == string(Connecting) { // no peer has sent anything yet

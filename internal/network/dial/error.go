@@ -18,6 +18,11 @@ const (
 	AskingSOCKS Stage = "waiting for the proxy's answer to the SOCKS5 request"
 )
 
+// ConnectTimeout is the text of an [Error] for a proxy that has not accepted the connection in time.
+const ConnectTimeout = timeoutWhile + string(Connecting)
+
+const timeoutWhile = "timeout while "
+
 // Fault is what a failure shows about a proxy.
 type Fault int
 
