@@ -76,6 +76,7 @@ func (o *runOptions) addFlags(flags *pflag.FlagSet) {
 		"fetch each site from this host's own address until it refuses that, and only then through the proxies; saves their bandwidth, but sites see this host; needs COMMAND")
 	o.addLeaseFlags(flags)
 	o.addIntervalFlags(flags)
+	flags.BoolVar(&o.service.NoPoolRepair, "no-pool-repair", false, "keep pool members that are unreachable for --stable-after, for example if their addresses are on allowlists")
 	o.addProviderFlags(flags)
 }
 
@@ -149,7 +150,7 @@ func (o *runOptions) addIntervalFlags(flags *pflag.FlagSet) {
 	cli.DurationVar(flags, &i.LastRetry, "last-retry", d.LastRetry, "maximum backoff")
 	cli.DurationVar(flags, &i.QuotaRetry, "quota-retry", d.QuotaRetry, "backoff after a quota error")
 	cli.DurationVar(flags, &i.PermanentRetry, "permanent-retry", d.PermanentRetry, "backoff after a permanent error")
-	cli.DurationVar(flags, &i.Stable, "stable-after", d.Stable, "how long an instance must run before its backoff is reset")
+	cli.DurationVar(flags, &i.Stable, "stable-after", d.Stable, "how long an instance must run before its backoff is reset, and how long a pool member must be unreachable before it is replaced")
 	cli.DurationVar(flags, &i.Drain, "drain-timeout", d.Drain, "how long to wait for open leases before replacing a proxy")
 }
 

@@ -34,6 +34,11 @@ type Config struct {
 	// Ready returns nil while Leases knows all records and leases, as the fleet's Ready does. Otherwise no pool changes. Defaults to
 	// always ready.
 	Ready func(context.Context) error
+	// Unreachable is the fleet's method of that name. It is called concurrently. Defaults to none: no member is replaced because its
+	// proxy has died.
+	Unreachable func(*proxy.Proxy) (first, last time.Time)
+	// RepairAfter is how long a member must be unreachable to be replaced. Defaults to 10m.
+	RepairAfter time.Duration
 	// Logger gets a line for each change of a member, and for each limit. Defaults to none.
 	Logger *slog.Logger
 }
@@ -61,6 +66,7 @@ type state struct {
 	watched map[string]bool // member.watched, by UID
 	failure string          // of the last pass
 	retryAt time.Time
+	creates failures
 }
 
 // New returns a controller. The fleet must call its [Controller.PermitCreate] and [Controller.PermitReplace].
@@ -68,6 +74,10 @@ func New(c Config) (*Controller, error) {
 	if c.Pools == nil || c.Members == nil || c.Leases == nil {
 		return nil, errors.New("pool: Pools, Members and Leases are required")
 	}
+	if c.RepairAfter < 0 {
+		return nil, errors.New("pool: RepairAfter must not be negative")
+	}
+	c.RepairAfter = cmp.Or(c.RepairAfter, defaultRepairAfter)
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	return &Controller{cfg: c}, nil
 }

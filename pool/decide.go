@@ -22,11 +22,11 @@ func (d *decision) acts() bool {
 	return d.remove || len(d.create)+len(d.update)+len(d.drain)+len(d.delete) > 0
 }
 
-// plan is a decision in the making. Each member is in one of kept, due, parked and leaving.
+// plan is a decision in the making. Each member is in one of kept, due, parked, dead, stranded and leaving.
 type plan struct {
 	*facts
 	decision
-	kept, due, parked, leaving []*member
+	kept, due, parked, dead, stranded, leaving []*member
 
 	zones  zones
 	budget int // the creates that are left, after those that members still need
@@ -47,11 +47,16 @@ func decide(f *facts) decision {
 	case f.invalid == nil && !f.spec.Paused:
 		p.status.Desired = min(max(int(*f.spec.Replicas), f.need.members), int(f.spec.MaxInstances))
 		p.deleteDrained()
+		p.markDead()
 		p.surveyZones()
 		p.markBanned()
+		p.findOutages()
 		p.shrink()
+		p.releaseDead()
+		p.releaseStranded()
 		p.relocate()
 		p.grow()
+		p.kept, p.stranded = append(p.kept, p.stranded...), nil // from here on, they are members that are not Ready yet
 		p.releaseParked()
 		p.editInPlace()
 	}
@@ -92,7 +97,7 @@ func (p *plan) separateDue() {
 	})
 }
 
-func (p *plan) active() []*member { return slices.Concat(p.kept, p.due, p.parked) }
+func (p *plan) active() []*member { return slices.Concat(p.kept, p.due, p.parked, p.dead) }
 
 // deleteDrained deletes the members whose drain is over, and gives DrainTimeout to each drain without an end.
 func (p *plan) deleteDrained() {
@@ -144,21 +149,26 @@ func (p *plan) wanted() int {
 	if p.onTrial() {
 		n = min(n, 1-count(p.active(), (*member).current))
 	}
-	return n - len(p.unseen)
+	return n - len(p.unseen) - count(p.stranded, (*member).accepted)
 }
+
+// room returns how many places of MaxInstances are free.
+func (p *plan) room() int { return int(p.spec.MaxInstances) - len(p.members) - len(p.unseen) }
 
 // grow adds the wanted members, as far as the limits allow.
 func (p *plan) grow() {
-	room := int(p.spec.MaxInstances) - len(p.members) - len(p.unseen)
+	if len(p.stranded) > 0 {
+		p.limit = p.outageLimit()
+	}
 	for range p.wanted() {
 		switch z := p.zones.choose(); {
 		case len(p.create) >= p.budget:
 			p.limit = p.budgetLimit()
 			return
 		case z == nil:
-			p.limit = note{reasonNoCapacity, "no zone has capacity"}
+			p.limit = cmp.Or(p.outageLimit(), note{reasonNoCapacity, "no zone has capacity"})
 			return
-		case len(p.create) >= room:
+		case len(p.create) >= p.room():
 			p.makeRoom()
 			return
 		default:
@@ -170,7 +180,7 @@ func (p *plan) grow() {
 // makeRoom drains one due member of a full pool, once the previous replacement has ended. It skips banned members, because the
 // backend could give the successor the address that has just come free.
 func (p *plan) makeRoom() {
-	if len(p.create) > 0 || count(p.kept, (*member).starting) > 0 {
+	if len(p.create)+len(p.stranded) > 0 || count(p.kept, (*member).starting) > 0 {
 		return
 	}
 	p.limit = notef(reasonMaxInstances, "all %d places of maxInstances are taken, %d by members that are leaving", p.spec.MaxInstances, len(p.leaving))

@@ -89,6 +89,6 @@ func growthOf(f *facts) growth {
 
 // canGrow reports whether more members of a pool may soon be Ready.
 func canGrow(p *Pool, g growth) bool {
-	blocked := []string{reasonNoCapacity, reasonCreatesPerHour, reasonTemplateFails, reasonWriteFailed}
+	blocked := []string{reasonNoCapacity, reasonZoneFails, reasonCreatesPerHour, reasonTemplateFails, reasonWriteFailed}
 	return g == possible && p.Status.Ready < int(p.Spec.MaxInstances) && !slices.Contains(blocked, p.Status.Condition(Limited).Reason)
 }

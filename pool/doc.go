@@ -4,7 +4,7 @@
 // service runs a controller; a program declares its pools there, in documents or through a [Declarer].
 //
 // Without package service, run a [Controller] beside the fleet, and pass its PermitCreate and PermitReplace to the fleet's
-// configuration. docs/operating/pools.md is the guide. The rules for rare cases follow.
+// configuration, and the fleet's Unreachable to its own. docs/operating/pools.md is the guide. The rules for rare cases follow.
 //
 // # Demand
 //
@@ -30,14 +30,34 @@
 //
 //   - Members are named NAME-ZONE-N or NAME-N. A new one goes to the emptiest zone, and the members of a removed zone are replaced.
 //   - A full zone gets no new members for 5 minutes, and that time doubles up to an hour. Its waiting members move to other zones.
-//   - Shrinking takes members without an instance first, then those that are not Ready, then the least leased. Members that an edit of
-//     the documents takes away count towards the deletion limit of edits.
+//   - Shrinking takes members without an instance first, then those that were never Ready, those that are not, and the least leased.
+//     Members that an edit of the documents takes away count towards the deletion limit of edits.
 //   - A member that never becomes Ready stops further replacements in a full pool. MaxAge replaces it after at least 15 minutes,
 //     unless it waits for capacity or is the first of its template.
 //   - A member that a mutating webhook alters is not replaced for that. The pool names the fields in its Ready condition, and keeps what
 //     it declared in the annotation crawl.example.com/altered. The member stays altered after the webhook is removed, until that
 //     annotation is deleted.
 //   - A deleted pool stays until its members are gone.
+//
+// # Failing zones
+//
+// In a pool with several zones, a zone fails once the creates of a member have failed for 40 s, or one has had no answer for a minute,
+// and none has succeeded there for a minute. It then gets no further member, and each other zone gets one.
+//
+//   - While no zone works, these members stay, and the reconciler retries them. A full pool gives one up to try the next zone.
+//   - Once a create succeeds elsewhere, they are deleted, and their zone rests like a full one. A failed create may have made an
+//     instance, so each record takes a place and keeps its zone closed until the backend confirms that there is none.
+//   - If a create succeeds after such a silence, the provider is merely slow. For the next hour, only its errors count.
+//   - A zone comes last for new members if none of its members is Ready, and the provider fails to answer for one.
+//
+// # Repairs
+//
+// A member that was Ready is replaced if, throughout [Config.RepairAfter], no probe of this process has connected to it, it has served no
+// page, and another member in its zone was healthy. Most members must be Ready. A proxy that accepts connections is never replaced for
+// failed probes, because the probe's URL may be at fault.
+//
+// One member is repaired at a time, whatever its age. It leaves once its successor is Ready. If the conditions cease to hold before
+// that, as after a recovery or a restart, the successor leaves. No repair begins while a member has never been Ready.
 //
 // # Bans
 //

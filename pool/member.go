@@ -25,6 +25,9 @@ type member struct {
 	stored  *proxy.Spec // Spec is as it was declared
 	altered []string    // the fields in which the two differ
 
+	failure     failure // of its creates
+	unreachable period
+
 	// decide sets these in its copy.
 	due     string    // why it is to be replaced, or ""
 	expires time.Time // by MaxAge, or zero
@@ -37,12 +40,14 @@ type member struct {
 
 // The causes for which a member leaves.
 const (
-	causeTemplate   = "template"
-	causeAge        = "age"
-	causeBan        = "ban"
-	causeSurplus    = "surplus"
-	causeCapacity   = "capacity"
-	causeAnnotation = "annotation"
+	causeTemplate    = "template"
+	causeAge         = "age"
+	causeBan         = "ban"
+	causeSurplus     = "surplus"
+	causeCapacity    = "capacity"
+	causeZone        = "zone"
+	causeUnreachable = "unreachable"
+	causeAnnotation  = "annotation"
 )
 
 func (m *member) zone() string  { return m.Spec.Placement.Zone }
@@ -51,6 +56,7 @@ func (m *member) ready() bool   { return m.Status.Phase == proxy.Ready && m.load
 
 // starting reports whether the member has never been Ready.
 func (m *member) starting() bool { return m.Status.FirstReadyTime.IsZero() && !m.ready() }
+func (m *member) started() bool  { return !m.starting() }
 
 // broken reports whether a member that was Ready fails its probes. One that never was does not count, so a probed URL that is down
 // cannot make the pool grow on and on.
@@ -119,12 +125,12 @@ func (m *member) current() bool { return m.due != causeTemplate }
 
 // worth ranks what the pool loses with a member.
 func (m *member) worth() int {
-	for rank, is := range [...]bool{!m.made(), !m.ready(), m.refused, m.banned, !m.young} {
+	for rank, is := range [...]bool{!m.made(), m.starting(), !m.ready(), m.refused, m.banned, !m.young} {
 		if is {
 			return rank
 		}
 	}
-	return 5
+	return 6
 }
 
 // leavesBefore orders members by which leaves first. Of those that are due, the oldest does, or a busy one would stay for ever.

@@ -23,6 +23,9 @@ type facts struct {
 	need    need   // zero without Demand
 	failure string // of the last pass
 
+	repairAfter time.Duration
+	zoneErrors  map[string]string // see failures.zones
+
 	// confirm adds these.
 	taken  map[string]bool // the names that new members cannot have
 	unseen map[string]bool // by UID: records that have the name or the reservation of a member, and that the cache lacks
@@ -43,7 +46,7 @@ func (c *Controller) sampleLoad(s *state) {
 
 // observe gathers the facts from caches. Between recounts its cost does not depend on the rest of the fleet.
 func (c *Controller) observe(ctx context.Context, p *Pool, s *state, r requests) (f *facts, err error) {
-	f = &facts{now: time.Now(), pool: p, spec: p.Spec.WithDefaults(), invalid: Validate(p.Spec), failure: s.failure}
+	f = &facts{now: time.Now(), pool: p, spec: p.Spec.WithDefaults(), invalid: Validate(p.Spec), failure: s.failure, repairAfter: c.cfg.RepairAfter}
 	if p.UnknownProvider {
 		f.invalid = fmt.Errorf("no provider %q is configured; configure it, or edit spec.template.provider", p.Spec.Template.Provider)
 	}
@@ -142,7 +145,12 @@ func (c *Controller) readMembers(ctx context.Context, f *facts, s *state) ([]mem
 		m := &members[i]
 		m.load, m.watched = load, s.watched[m.UID] || !m.Draining()
 		watched[m.UID] = m.watched
+		if c.cfg.Unreachable != nil {
+			m.unreachable.first, m.unreachable.last = c.cfg.Unreachable(m.Proxy)
+		}
 	}
 	s.watched = watched
+	s.creates.observe(members, f.pool.Status.Resting, f.now)
+	f.zoneErrors = s.creates.zones
 	return members, nil
 }

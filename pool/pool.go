@@ -92,7 +92,7 @@ type Status struct {
 	Creates []Creates `json:"creates,omitempty"`
 	// Reserved are the creates that are set aside for the successors of members.
 	Reserved []Reservation `json:"reserved,omitempty"`
-	// Resting are the zones whose last create found no capacity.
+	// Resting are the zones whose last create found no capacity, or kept failing.
 	Resting []Rest    `json:"resting,omitempty"`
 	Bans    BanSeries `json:"bans,omitzero"`
 	Usage   Usage     `json:"usage,omitzero"`

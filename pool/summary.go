@@ -16,6 +16,7 @@ const (
 	reasonMaxInstances    = "MaxInstances"
 	reasonCreatesPerHour  = "CreatesPerHour"
 	reasonNoCapacity      = "NoCapacity"
+	reasonZoneFails       = "ZoneFails"
 	reasonTemplateFails   = "TemplateFails"
 	reasonBansPersist     = "BansPersist"
 	reasonPace            = "Pace"
@@ -38,13 +39,13 @@ func (p *plan) summarize() {
 	s.ObservedGeneration, s.LastReplicas = p.pool.Generation, p.spec.Replicas
 	s.Replicas = len(active)
 	s.Ready = count(active, (*member).ready)
-	s.Due = len(p.due) + len(p.parked)
+	s.Due = len(p.due) + len(p.parked) + len(p.dead)
 	s.Leaving = len(p.leaving)
 	if n := count(active, (*member).made) + count(p.leaving, (*member).made); n != s.Usage.Instances {
 		s.Usage = Usage{Seconds: s.Usage.seconds(p.now), Instances: n, Since: proxy.At(p.now)}
 	}
 	p.limit = p.worstLimit()
-	p.setCondition(Limited, p.limit.reason != "", cmp.Or(p.limit, note{reason: "WithinLimits"}))
+	p.setCondition(Limited, p.limit.reason != "", cmp.Or(p.limit, note{"WithinLimits", p.describeOutage()}))
 	ready, why := p.readiness()
 	p.setCondition(Ready, ready, why)
 	p.showProgress()
@@ -135,6 +136,8 @@ func (p *plan) next() string {
 		return "adds members, beginning with " + p.create[0].name
 	case unready >= 0 && p.onTrial():
 		return "tries its template on one member, and goes on when that is Ready: " + p.kept[unready].describe()
+	case len(p.dead) > 0:
+		return "replaces an unreachable member once a successor is Ready: " + p.dead[0].describe()
 	case len(p.leaving) > 0:
 		return "waits for members to leave: " + p.leaving[0].describe()
 	case unready >= 0:
@@ -142,10 +145,7 @@ func (p *plan) next() string {
 	case p.limit.reason != "":
 		return "waits: " + p.limit.text
 	}
-	if altered := p.alterations(); altered != "" {
-		return p.outlook() + "; " + altered
-	}
-	return p.outlook()
+	return strings.TrimSuffix(p.outlook()+"; "+p.alterations(), "; ")
 }
 
 // outlook is next for a pool without a change under way.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -75,7 +76,7 @@ func (w *world) idleAndPacedCrawl() {
 }
 
 func (w *world) randomStep(r *rand.Rand) {
-	switch r.IntN(12) {
+	switch r.IntN(14) {
 	case 0:
 		w.scale(r.Int32N(w.spec.MaxInstances + 1))
 	case 1:
@@ -98,6 +99,14 @@ func (w *world) randomStep(r *rand.Rand) {
 		w.password(fmt.Sprint(r.IntN(3)))
 	case 9:
 		w.idle()
+	case 10:
+		if names := strings.Fields(w.names()); len(names) > 0 {
+			w.die(names[r.IntN(len(names))])
+			w.wait(time.Duration(r.IntN(2)) * 11 * time.Minute)
+		}
+	case 11:
+		zones := [][]string{{"a"}, {"b"}, {"a", "b"}}[r.IntN(3)]
+		w.cause([]troubles{{down: zones, cutOff: zones}, {silent: zones}, {failsCreates: zones}, {losesAnswers: zones}, {cutOff: zones}}[r.IntN(5)])
 	default:
 		own := rand.New(rand.NewPCG(r.Uint64(), 0))
 		w.cause([]troubles{{}, {}, {full: []string{"a"}}, {full: []string{"a", "b"}}, {ignoresDeletes: true}, {diesAtBoot: true},

@@ -44,8 +44,10 @@ type world struct {
 	leaseFile   string
 	leases      *lease.Memory
 	kill        func()
+	served      func(key string)
 	spec        pool.Spec
 	boot        time.Duration
+	delays      provider.Delays
 	otherPlaces int // maxInstances of further pools
 
 	mu sync.Mutex
@@ -55,12 +57,20 @@ type world struct {
 	addresses        map[string]string // by incarnation
 	released         []string          // addresses
 	puts             int
+	doomed           map[string]bool // UIDs whose accepted create has failed
+	died             map[string]bool // incarnations
 	replaced         map[string]bool // the UIDs whose working instance was deleted for a successor
 	held             map[string]lease.Lease
 }
 
 type troubles struct {
 	full                                                []string // zones
+	down, silent                                        []string // zones whose calls fail, or get no answer
+	failsCreates, losesAnswers, refused                 []string // zones whose creates fail: without an instance, with one, or permanently
+	cutOff                                              []string // zones that probes cannot connect to
+	failsLater                                          []string // zones that accept creates, which then fail
+	createTime                                          time.Duration
+	urlFails                                            string // the prefix of the members whose probes time out at the URL
 	ignoresDeletes, diesAtBoot, oneAddress, notRestored bool
 	refusesCreates, slowPuts                            bool
 	recycles                                            bool                              // a new instance gets the address that was released last
@@ -80,7 +90,8 @@ func run(t *testing.T, spec pool.Spec, test func(*world), before ...func(*world)
 	synctest.Test(t, func(t *testing.T) {
 		secrets := storetest.NewSecrets()
 		w := &world{T: t, secrets: secrets, records: proxy.NewMemory(proxy.MemoryConfig{Fleet: "test", Secrets: secrets}),
-			pools: pool.NewMemory(nil), spec: spec, boot: boot, replaced: map[string]bool{},
+			pools: pool.NewMemory(nil), spec: spec, boot: boot, delays: provider.Delays{Call: 10 * time.Second},
+			replaced: map[string]bool{}, doomed: map[string]bool{}, died: map[string]bool{},
 			instances: map[string]provider.Request{}, addresses: map[string]string{}, held: map[string]lease.Lease{}}
 		w.password("first")
 		for _, prepare := range before {
@@ -116,8 +127,8 @@ func (w *world) lead() {
 		cfg.Lease.Log, closeLog = log, log.Close
 	}
 	f := must(fleet.New(cfg))
-	w.leases = f.Leases()
-	c = must(pool.New(pool.Config{Pools: pools{w.pools, w}, Members: members{w.records, w}, Leases: w.leases, Ready: func(ctx context.Context) error {
+	w.leases, w.served = f.Leases(), f.Served
+	c = must(pool.New(pool.Config{Pools: pools{w.pools, w}, Members: members{w.records, w}, Leases: w.leases, Unreachable: f.Unreachable, Ready: func(ctx context.Context) error {
 		if w.trouble().notRestored {
 			return lease.ErrNotReady
 		}
@@ -164,8 +175,15 @@ func (w *world) idle() {
 }
 
 func (w *world) probe(_ context.Context, t health.Target) health.Result {
-	if t.Key == key(w.trouble().dead).String() || strings.HasPrefix(t.URL, badURL) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	switch {
+	case t.Key == key(w.dead).String(), strings.HasPrefix(t.URL, badURL):
 		return health.Result{Party: health.PartyDial}
+	case w.died[t.Incarnation], slices.Contains(w.cutOff, w.instances[t.Incarnation].Placement.Zone):
+		return health.Result{Party: health.PartyTimeout, Message: "timeout while connecting to the proxy"}
+	case w.urlFails != "" && strings.HasPrefix(t.Key, key(w.urlFails).String()):
+		return health.Result{Party: health.PartyTimeout, Message: "timeout while waiting for the proxy's answer to CONNECT"}
 	}
 	return health.Result{OK: true}
 }
@@ -260,7 +278,28 @@ type cloud struct {
 	w *world
 }
 
-func (cloud) Delays() provider.Delays { return provider.Delays{Call: 10 * time.Second} }
+func (c cloud) Delays() provider.Delays { return c.w.delays }
+
+// reach returns the error of a call for a member whose zone is down or silent.
+func (c cloud) reach(ctx context.Context, uid string) error {
+	t := c.w.trouble()
+	if len(t.down)+len(t.silent) == 0 {
+		return nil
+	}
+	for _, p := range must(proxy.View(context.WithoutCancel(ctx), c.w.records)).All() {
+		switch zone := p.Spec.Placement.Zone; {
+		case p.UID != uid:
+		case slices.Contains(t.down, zone):
+			return errHostDown
+		case slices.Contains(t.silent, zone):
+			<-ctx.Done()
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+var errHostDown = errors.New("the host is down")
 
 func (c cloud) Plan(r provider.Request) (string, error) {
 	r.Placement = provider.Placement{}
@@ -268,13 +307,25 @@ func (c cloud) Plan(r provider.Request) (string, error) {
 }
 
 func (c cloud) Create(ctx context.Context, r provider.Request) (provider.Instance, error) {
+	if err := c.reach(ctx, r.Marks.UID); err != nil {
+		return provider.Instance{}, err
+	}
+	if d := c.w.trouble().createTime; d > 0 && !pause.For(ctx, d) {
+		return provider.Instance{}, ctx.Err()
+	}
 	w, plain, spec := c.w, r, c.w.pool().Spec
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if slices.Contains(w.full, r.Placement.Zone) {
 		return provider.Instance{}, &provider.Error{Op: "create", Class: provider.ErrQuotaExceeded, Err: errors.New("the zone is full")}
 	}
-	if w.refusesCreates {
+	if w.doomed[r.Marks.UID] = slices.Contains(w.failsLater, r.Placement.Zone); w.doomed[r.Marks.UID] {
+		return provider.Instance{Incarnation: r.Token, Marks: r.Marks, State: provider.Provisioning}, nil
+	}
+	if slices.Contains(w.failsCreates, r.Placement.Zone) {
+		return provider.Instance{}, errHostDown
+	}
+	if w.refusesCreates || slices.Contains(w.refused, r.Placement.Zone) {
 		return provider.Instance{}, &provider.Error{Op: "create", Class: provider.ErrPermanent, Err: errors.New("the image is gone")}
 	}
 	plain.Placement = provider.Placement{}
@@ -293,12 +344,22 @@ func (c cloud) Create(ctx context.Context, r provider.Request) (provider.Instanc
 			w.Errorf("%d creates within %v", spec.CreatesPerHour+1, time.Since(w.created[i]))
 		}
 	}
+	if slices.Contains(w.losesAnswers, r.Placement.Zone) {
+		w.down = w.losesAnswers
+		return provider.Instance{}, errHostDown
+	}
 	return c.shown(in, err)
 }
 
 func (c cloud) Get(ctx context.Context, ref provider.Ref) (provider.Instance, error) {
+	if err := c.reach(ctx, ref.UID); err != nil {
+		return provider.Instance{}, err
+	}
 	c.w.mu.Lock()
 	defer c.w.mu.Unlock()
+	if c.w.doomed[ref.UID] {
+		return provider.Instance{}, &provider.Error{Op: "get", Class: provider.ErrTransient, CreateFailed: true, Err: errHostDown}
+	}
 	return c.shown(c.Provider.Get(ctx, ref))
 }
 
@@ -316,6 +377,9 @@ func (c cloud) shown(in provider.Instance, err error) (provider.Instance, error)
 }
 
 func (c cloud) Delete(ctx context.Context, ref provider.Ref) error {
+	if err := c.reach(ctx, ref.UID); err != nil {
+		return err
+	}
 	w := c.w
 	retired := slices.ContainsFunc(must(w.records.List(w.Context())), func(p *proxy.Proxy) bool {
 		return p.UID == ref.UID && p.Status.Instance.Retiring == ref.Incarnation

@@ -30,29 +30,50 @@ type zone struct {
 	kept, pending, stuck int // members; pending ones do not run
 	prefix               string
 	number               int // of the last new member
+
+	outage   time.Time // since when its creates keep failing, or zero
+	closed   bool      // it has a member whose create has failed, and may have made an instance
+	untested bool      // a zone has an outage, and no create has succeeded in this one since
+	doubtful bool      // no member serves, and the provider fails to answer for one
 }
 
 type zones []*zone
 
 // surveyZones counts the members of each zone, and starts and ends rests.
 func (p *plan) surveyZones() {
-	members := map[string][]*member{}
-	for _, m := range p.kept {
-		members[m.zone()] = append(members[m.zone()], m)
-	}
+	members := byZone(p.kept)
 	rests := map[string]Rest{}
 	for _, r := range p.status.Resting {
 		rests[r.Zone] = r
 	}
-	p.status.Resting = nil
 	for _, name := range p.spec.zones() {
 		z := &zone{Rest: rests[name], prefix: namePrefix(p.pool.Name, name)}
 		z.Zone = name
-		if z.survey(members[name], p.now); z.failed() {
-			p.status.Resting = append(p.status.Resting, z.Rest)
-		}
+		z.survey(members[name], p.now)
 		p.zones = append(p.zones, z)
 	}
+	p.status.Resting = p.zones.rests()
+}
+
+func byZone(members []*member) map[string][]*member {
+	in := map[string][]*member{}
+	for _, m := range members {
+		in[m.zone()] = append(in[m.zone()], m)
+	}
+	return in
+}
+
+func (zs zones) named(name string) *zone {
+	return zs[slices.IndexFunc(zs, func(z *zone) bool { return z.Zone == name })]
+}
+
+func (zs zones) rests() (rests []Rest) {
+	for _, z := range zs {
+		if z.failed() {
+			rests = append(rests, z.Rest)
+		}
+	}
+	return rests
 }
 
 func (z *zone) survey(members []*member, now time.Time) {
@@ -60,28 +81,48 @@ func (z *zone) survey(members []*member, now time.Time) {
 	recovered := func(m *member) bool { return m.running() && m.planned().After(z.Since.Std()) }
 	switch {
 	case z.stuck > 0 && !now.Before(z.End()):
-		z.Since, z.For = proxy.At(now), min(max(2*z.For, firstRest), lastRest)
+		z.rest(now)
 	case z.stuck == 0 && slices.ContainsFunc(members, recovered):
 		z.For = 0
 	}
 	z.resting = now.Before(z.End())
 }
 
+// rest begins a rest that is twice as long as the last.
+func (z *zone) rest(from time.Time) {
+	z.Since, z.For = proxy.At(from), min(max(2*z.For, firstRest), lastRest)
+}
+
 func (z *zone) failed() bool { return z.For > 0 }
 
 // idle reports whether the zone takes a member, and no create in it is undecided.
-func (z *zone) idle() bool { return !z.resting && z.pending == 0 }
+func (z *zone) idle() bool { return !z.closed && !z.resting && z.pending == 0 }
 
-// choose returns the emptiest zone that takes a member, or nil. While all zones rest, one member waits for capacity.
+// takes reports whether the zone takes another member.
+func (z *zone) takes() bool { return z.idle() || !z.closed && !z.failed() && !z.untested }
+
+// before reports whether z is the better place for a new member.
+func (z *zone) before(o *zone) bool {
+	switch {
+	case z.doubtful != o.doubtful:
+		return o.doubtful
+	case z.kept != o.kept:
+		return z.kept < o.kept
+	}
+	return o.failed() && (!z.failed() || z.End().Before(o.End()))
+}
+
+// choose returns the best zone that takes a member, or nil. While all zones rest, one member waits for capacity.
 func (zs zones) choose() (best *zone) {
-	pending := 0
-	for _, z := range zs {
-		if pending += z.pending; (!z.failed() || z.idle()) && (best == nil || z.kept < best.kept) {
+	open, pending := slices.DeleteFunc(slices.Clone(zs), func(z *zone) bool { return z.closed }), 0
+	for _, z := range open {
+		pending += z.pending
+		if z.takes() && (best == nil || z.before(best)) {
 			best = z
 		}
 	}
-	if best == nil && pending == 0 {
-		return slices.MinFunc(zs, func(a, b *zone) int { return a.End().Compare(b.End()) })
+	if best == nil && pending == 0 && len(open) > 0 {
+		return slices.MinFunc(open, func(a, b *zone) int { return a.End().Compare(b.End()) })
 	}
 	return best
 }

@@ -28,7 +28,8 @@ type Intervals struct {
 	QuotaRetry time.Duration
 	// PermanentRetry is the time from an attempt that failed permanently to the next, jittered by a tenth. Defaults to 1h.
 	PermanentRetry time.Duration
-	// Stable is how long after its attempt an instance must still run to end a series of attempts. Defaults to 10m.
+	// Stable is how long after its attempt an instance must still run to end a series of attempts. Package service also
+	// replaces the members of pools that are unreachable for that long. Defaults to 10m.
 	Stable time.Duration
 	// Drain is how long a proxy that is to be replaced waits for its open leases. Defaults to 5m.
 	Drain time.Duration

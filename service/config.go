@@ -90,6 +90,9 @@ type Config struct {
 	ByteCounts NoteStore
 	// Intervals are the delays and timeouts of the reconciler. Each has a default.
 	Intervals fleet.Intervals
+	// NoPoolRepair keeps the members of pools whose proxies have accepted no connection for Intervals.Stable. Set it if their
+	// addresses are on allowlists. Defaults to false: they are replaced, as package [pool] describes.
+	NoPoolRepair bool
 	// Checks configures the checks of providers. Each field has a default.
 	Checks Checks
 	// GC configures garbage collection. Each field has a default.
@@ -211,4 +214,8 @@ func (c Config) withDefaults(f files) Config {
 		c.Lease.Log = f.leases
 	}
 	return c
+}
+
+func (c Config) providerEnvironment() provider.Environment {
+	return provider.Environment{Fleet: c.Fleet, StateDir: c.ProviderDir, Kubeconfig: c.Kubeconfig, Logger: c.Logger, TracerProvider: c.TracerProvider}
 }

@@ -20,7 +20,11 @@ func (s *Service) connectPools() (err error) {
 	if !ok {
 		return errors.New("service: configuration: Pools: needs a Store that implements pool.Members")
 	}
-	s.pools, err = pool.New(pool.Config{Pools: s.cfg.Pools, Members: members, Leases: s.fleet.Leases(), Ready: s.Ready, Logger: s.cfg.Logger})
+	c := pool.Config{Pools: s.cfg.Pools, Members: members, Leases: s.fleet.Leases(), Ready: s.Ready, Logger: s.cfg.Logger}
+	if !s.cfg.NoPoolRepair {
+		c.Unreachable, c.RepairAfter = s.fleet.Unreachable, s.cfg.Intervals.WithDefaults().Stable
+	}
+	s.pools, err = pool.New(c)
 	return err
 }
 

@@ -698,7 +698,8 @@ spec:
                   type: object
                 type: array
               resting:
-                description: Resting are the zones whose last create found no capacity.
+                description: Resting are the zones whose last create found no capacity,
+                  or kept failing.
                 items:
                   description: Rest is a time in which a zone gets no new members.
                     After it the zone gets one, and more when that runs.

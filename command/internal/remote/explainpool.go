@@ -59,7 +59,7 @@ func printPool(w io.Writer, p client.Pool) error {
 		row(c.Type, "%s, %s", c.Status, reason(c))
 	}
 	for _, zone := range slices.Sorted(maps.Keys(p.Resting)) {
-		row("No capacity", "%s rests until %s", zone, p.Resting[zone].Format(time.RFC3339))
+		row("Avoided zone", "%s rests until %s", zone, p.Resting[zone].Format(time.RFC3339))
 	}
 	_, err := io.WriteString(w, b.String())
 	return err

@@ -30,7 +30,7 @@ type Pool struct {
 	Next string `json:"next"`
 	// Conditions have the types "Limited" and "Ready", and at times "Reconciling" or "Stalled".
 	Conditions []Condition `json:"conditions"`
-	// Resting has the end of the rest of each zone without capacity.
+	// Resting has the end of the rest of each zone without capacity, or whose creates fail.
 	Resting map[string]time.Time `json:"resting,omitempty"`
 	// Sizing says why the pool has its size. Servers up to 0.3.0 leave it out.
 	Sizing *PoolSizing `json:"sizing,omitempty"`

@@ -1,0 +1,111 @@
+package pool_test
+
+import (
+	"testing"
+	"time"
+)
+
+// die ends the proxies on the present instances of members.
+func (w *world) die(names ...string) {
+	for _, name := range names {
+		if p, err := w.records.Get(w.Context(), key(name)); err == nil {
+			w.locked(func() { w.died[p.Status.Instance.Incarnation] = true })
+		}
+	}
+}
+
+func TestDeadMembersAreReplacedOneAtATime(t *testing.T) {
+	run(t, fixed(5, 8), func(w *world) {
+		w.locked(func() { w.boot = 5 * time.Minute })
+		w.wait(10 * time.Minute)
+		w.die("p-2", "p-5")
+		w.wait(10 * time.Minute)
+		w.has(3, 5, 0)
+		w.wait(3 * time.Minute)
+		w.has(3, 6, 0)
+		w.wait(5 * time.Minute)
+		w.has(4, 7, 1)
+		w.wait(time.Hour)
+		w.has(5, 7, 2)
+	})
+}
+
+func TestRecoveredMemberStays(t *testing.T) {
+	run(t, fixed(3, 8), func(w *world) {
+		w.locked(func() { w.boot = 5 * time.Minute })
+		w.wait(10 * time.Minute)
+		w.cause(troubles{dead: "p-3"})
+		w.wait(12 * time.Minute)
+		w.cause(troubles{})
+		w.wait(10 * time.Minute)
+		w.equal("members", w.names(), "p-1 p-2 p-3")
+		w.has(3, 4, 1)
+	})
+}
+
+func TestSuccessorThatIsNeverReadyStopsRepairs(t *testing.T) {
+	run(t, fixed(5, 9), func(w *world) {
+		w.cause(troubles{dead: "p-6"})
+		w.die("p-1", "p-2")
+		w.wait(2 * time.Hour)
+		w.has(3, 6, 0)
+		w.equal("limit", w.limit(), "TemplateFails")
+	})
+}
+
+func TestRestartDeletesNoDeadMemberEarly(t *testing.T) {
+	run(t, fixed(3, 9), func(w *world) {
+		w.die("p-1")
+		w.wait(15 * time.Minute)
+		w.cause(troubles{dead: "p-1"})
+		w.die("p-4")
+		w.wait(15 * time.Minute)
+		w.kill()
+		w.lead()
+		w.wait(9 * time.Minute)
+		w.equal("members", w.names(), "p-2 p-3 p-4")
+	})
+}
+
+func TestFullPoolKeepsDeadMember(t *testing.T) {
+	run(t, fixed(3, 3), func(w *world) {
+		w.die("p-1")
+		w.wait(time.Hour)
+		w.has(2, 3, 0)
+		w.equal("limit", w.limit(), "MaxInstances")
+	})
+}
+
+func TestOtherFailuresOfProbesReplaceNone(t *testing.T) {
+	for name, trouble := range map[string]troubles{
+		"the URL fails":         {urlFails: "p-"},
+		"the URL fails for one": {urlFails: "p-a-1"},
+		"one zone is cut off":   {cutOff: []string{"a"}},
+		"all zones are cut off": {cutOff: []string{"a", "b", "c"}},
+		"most are not Ready":    {cutOff: []string{"a", "b"}, dead: "p-c-1"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			spec := fixed(9, 20)
+			spec.Zones = []string{"a", "b", "c"}
+			run(t, spec, func(w *world) {
+				w.cause(trouble)
+				w.wait(time.Hour)
+				w.has(w.offered(), 9, 0)
+				w.cause(troubles{})
+				w.wait(5 * time.Minute)
+				w.has(9, 9, 0)
+			})
+		})
+	}
+}
+
+func TestMemberThatServesPagesStays(t *testing.T) {
+	run(t, fixed(3, 8), func(w *world) {
+		w.die("p-1")
+		for range 6 {
+			w.wait(8 * time.Minute)
+			w.served("crawl/p-1")
+		}
+		w.has(2, 3, 0)
+	})
+}
