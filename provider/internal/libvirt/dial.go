@@ -114,7 +114,8 @@ func (c *Conn) handshake(ctx context.Context, config *ssh.ClientConfig) error {
 	if err != nil {
 		_ = c.client.Close()
 		return dialError(SocketRefused, "%s is not reachable for user %s: check whether libvirtd runs (with modular daemons, as on RHEL: "+
-			"virtproxyd.socket), whether the user may use that socket (group libvirt), and whether sshd has AllowStreamLocalForwarding: %w",
+			"virtproxyd.socket), whether the user may use that socket (group libvirt), and whether sshd allows forwarding "+
+			"(AllowTcpForwarding, AllowStreamLocalForwarding, DisableForwarding): %w",
 			c.host.Socket, c.host.User, err)
 	}
 	c.libvirt = golibvirt.NewWithDialer(dialers.NewAlreadyConnected(&framedConn{Conn: forwarded}))
