@@ -93,7 +93,7 @@ Most other commands talk to a running server:
 	if p.Cluster != nil {
 		root.AddCommand(p.Cluster.Commands()...)
 	}
-	root.AddCommand(newRun(p), newGateway(p), newValidate(p.Providers), check.Command())
+	root.AddCommand(newRun(p), newDown(p.Providers), newGateway(p), newValidate(p.Providers), check.Command())
 	addVersion(root)
 	root.AddCommand(remote.Commands()...)
 	groupCommands(root)
@@ -107,7 +107,7 @@ func groupCommands(root *cobra.Command) {
 		{"Main Command:", "run"},
 		{"Crawl Commands:", "ca check gateway lease validate"},
 		{"Status Commands:", "explain get"},
-		{"Operator Commands:", "backup cooldown crds drain gc retry skip-cleanup"},
+		{"Operator Commands:", "backup cooldown crds down drain gc retry skip-cleanup"},
 	} {
 		root.AddGroup(&cobra.Group{ID: group.title, Title: group.title})
 		for _, cmd := range root.Commands() {

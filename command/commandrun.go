@@ -68,6 +68,7 @@ func runWithCommand(cmd *cobra.Command, o runOptions) error {
 	if err := c.open(cmd.Context(), o); err != nil {
 		return cli.Interrupted(cmd.Context(), err)
 	}
+	defer c.printRemaining()
 
 	ctx, stopCommand := context.WithCancel(cmd.Context())
 	defer stopCommand()

@@ -62,7 +62,7 @@ FleetConfiguration. They are applied at startup and whenever a file changes; inv
 leases are stored on disk, so the fleet recovers after a crash.
 
 A server shuts down gracefully on the first interrupt or SIGTERM, and exits immediately on the second. VMs and pods keep
-running. SIGHUP reloads the files; in a terminal, it acts like SIGTERM.`
+running until "proxyfleet down". SIGHUP reloads the files; in a terminal, it acts like SIGTERM.`
 
 const runExamples = `  # Run a crawler through a proxy list.
   proxyfleet run --proxies proxies.txt -- python crawl.py
@@ -172,6 +172,8 @@ type server interface {
 	run(ctx context.Context) error
 	// reload asks the server to read its files again. It does not block, and may be called at any time.
 	reload()
+	// logRemaining logs the instances that nothing manages once the server has ended.
+	logRemaining()
 }
 
 func openServer(ctx context.Context, o runOptions, log *slog.Logger) (server, error) {
@@ -196,6 +198,7 @@ func runServer(ctx context.Context, o runOptions, log *slog.Logger) error {
 	case err != nil:
 		return err
 	}
+	defer s.logRemaining()
 	go forEachSignal(ctx, reloads, s.reload)
 	logEnding := sync.OnceFunc(func() { log.Info("ending", "timeout", o.shutdownTimeout.String()) })
 	stop := context.AfterFunc(ctx, logEnding)

@@ -31,6 +31,8 @@ type Explanation struct {
 	Observed *Observation
 	// Verdict is healthy or unhealthy, or empty while the probes have not decided.
 	Verdict string
+	// Hint is the likely reason why a Managed proxy was never Ready, for people.
+	Hint string
 	// Probes are the latest probes, newest first.
 	Probes []Probe
 	// Leases are the open leases.
@@ -135,6 +137,7 @@ func (a *api) showExplanation(e Explanation) wire.Explanation {
 		Instance:       showInstance(e.Proxy.Status.Instance),
 		Observed:       showObservation(e.Observed),
 		Verdict:        e.Verdict,
+		Hint:           e.Hint,
 		Probes:         showEach(e.Probes, showProbe),
 		Leases:         showEach(firstN(e.Leases, maxExplained), showOpenLease),
 		Cooldowns:      showEach(firstN(e.Cooldowns, maxExplained), showCooldown),

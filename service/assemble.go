@@ -81,8 +81,7 @@ func newMetrics(c Config) (_ *metrics.Metrics, err error) {
 
 // openProviders returns the providers by name, with a guard, metrics and spans around their calls.
 func openProviders(c Config, m *metrics.Metrics, guard *panics.Guard, calls *stuck.Calls) (map[string]provider.Provider, error) {
-	env := provider.Environment{Fleet: c.Fleet, StateDir: c.ProviderDir, Kubeconfig: c.Kubeconfig, Logger: c.Logger, TracerProvider: c.TracerProvider}
-	providers, err := provider.Open(c.Providers, c.ProviderTypes, env)
+	providers, err := provider.Open(c.Providers, c.ProviderTypes, c.providerEnvironment())
 	if err != nil {
 		return nil, err
 	}
@@ -147,7 +146,7 @@ func (s *Service) newHandler() (http.Handler, error) {
 	api.Leases, api.ActiveLeases, api.Cooldowns = leases, leases.Counts, leases.Cooldowns
 	api.OpenLeases = leases.OpenLeases
 	api.Targets = leases.Targets
-	api.Explain, api.Providers = explain(s.fleet), s.monitor.Results
+	api.Explain, api.Providers = explain(s.fleet, s.cfg.Providers), s.monitor.Results
 	api.Sweeper, api.Held = pausableSweeper{s.collector, &s.changes}, s.collector.heldBack
 	api.Recorder, api.Logger, api.TracerProvider = s.metrics, s.cfg.Logger, s.cfg.TracerProvider
 	api.Warnings = s.warnings

@@ -11,14 +11,18 @@ import (
 )
 
 // explain adapts [fleet.Fleet.Explain] to the types of the API.
-func explain(f *fleet.Fleet) func(context.Context, proxy.Key) (discovery.Explanation, error) {
+func explain(f *fleet.Fleet, providers []provider.Config) func(context.Context, proxy.Key) (discovery.Explanation, error) {
+	types := map[string]string{}
+	for _, p := range providers {
+		types[p.Name] = p.Type
+	}
 	return func(ctx context.Context, k proxy.Key) (discovery.Explanation, error) {
 		e, err := f.Explain(ctx, k)
 		if err != nil {
 			return discovery.Explanation{}, err
 		}
 		shown := discovery.Explanation{At: e.At, Proxy: e.Proxy, Problem: e.Problem, Outdated: e.Outdated, Backoff: e.Backoff,
-			Observed: observation(e.Observed), Verdict: string(e.Verdict)}
+			Observed: observation(e.Observed), Verdict: string(e.Verdict), Hint: firstBootHint(e, types[e.Proxy.Status.Instance.Provider])}
 		for _, r := range e.Probes {
 			shown.Probes = append(shown.Probes, discovery.Probe{At: r.At, OK: r.OK, Party: string(r.Party), Message: r.Message,
 				Latency: r.Latency, StatusCode: r.StatusCode})

@@ -3,6 +3,7 @@
 //
 // [Start] runs a fleet from lists or YAML documents, [Service.WaitForProxies] waits until they work, and [Service.Leases] connects the
 // fleet to an HTTP client or a gateway. A server calls [New] and [Service.Run] instead, and serves [Service.Handler].
+// Instances keep running after a service has stopped; [Down] deletes them.
 //
 // Package [github.com/proxyfleet/fleet/proxyclient] does all that for an HTTP client. Package [github.com/proxyfleet/fleet/command]
 // adds flags, listeners and signals.

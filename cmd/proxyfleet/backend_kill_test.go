@@ -19,26 +19,36 @@ import (
 
 func TestProxmoxRandomKills(t *testing.T) {
 	t.Parallel()
+	b, ours := proxmoxKills(t)
+	b.run(t, ours)
+}
+
+func proxmoxKills(t *testing.T) (backendKills, *place) {
 	hosts, cluster := newStandIns(t), pvetest.New()
 	cluster.With(func(s *pvetest.State) {
 		s.Step, s.Lag, s.Address = 50*time.Millisecond, 200*time.Millisecond, hosts.host
 	})
-	backendKills{
+	return backendKills{
 		imitation: cluster, kind: "proxmox", config: cluster.Serve(t), placement: fmt.Sprintf("image: %q", pvetest.Image),
 		zones: []string{"pve1", "pve2", "pve3"}, changes: []string{"upload", "create", "stop", "destroy", "deleteSeed"},
-	}.run(t, hosts.place)
+	}, hosts.place
 }
 
 func TestEC2RandomKills(t *testing.T) {
 	t.Parallel()
+	b, ours := ec2Kills(t)
+	b.run(t, ours)
+}
+
+func ec2Kills(t *testing.T) (backendKills, *place) {
 	hosts, region := newStandIns(t), ec2test.New()
 	region.With(func(s *ec2test.State) {
 		s.Step, s.Lag, s.Alternate, s.PageSize, s.Address = 50*time.Millisecond, 500*time.Millisecond, true, 50, hosts.host
 	})
-	backendKills{
+	return backendKills{
 		imitation: region, kind: "ec2", config: region.Serve(t), placement: "machineType: t3.micro, image: " + ec2test.Image,
 		zones: []string{"us-east-1a", "us-east-1b"}, changes: []string{"RunInstances", "TerminateInstances"},
-	}.run(t, hosts.place)
+	}, hosts.place
 }
 
 // imitation is a simulated backend.

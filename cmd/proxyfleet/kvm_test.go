@@ -281,6 +281,7 @@ func TestKVM(t *testing.T) {
 		"Killed":     func(t *testing.T) { killedVMs(t, "kvm") },
 		"Killed2":    func(t *testing.T) { killedVMs(t, "kvm2") },
 		"TwoHosts":   vmsOnTwoHosts,
+		"DeadHost":   poolBesideDeadHost,
 		"DiskFull":   vmsOnAFullDisk,
 		"ImageStuck": imagesOfVMs,
 	}

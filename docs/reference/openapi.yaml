@@ -1136,6 +1136,9 @@ components:
           type: array
           items:
             $ref: '#/components/schemas/Cooldown'
+        hint:
+          description: the likely reason why a Managed proxy was never Ready, for people.
+          type: string
         instance:
           allOf:
             - $ref: '#/components/schemas/Instance'
@@ -1773,7 +1776,7 @@ components:
           type: integer
           format: int32
         resting:
-          description: the end of the rest of each zone without capacity.
+          description: the end of the rest of each zone without capacity, or whose creates fail.
           type: object
           additionalProperties:
             type: string

@@ -18,7 +18,7 @@ func (e explanation) verdict() string {
 		phase = "Deleting"
 	}
 	sentences := []string{fmt.Sprintf("%s/%s is %s: %s.", p.Namespace, p.Name, phase, e.cause(phase))}
-	if next := e.next(phase); next != "" {
+	if next := cmp.Or(e.Hint, e.next(phase)); next != "" {
 		sentences = append(sentences, next)
 	}
 	return cli.Printable(strings.Join(sentences, " "))

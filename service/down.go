@@ -1,0 +1,87 @@
+package service
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"time"
+
+	"github.com/proxyfleet/fleet"
+	"github.com/proxyfleet/fleet/internal/custom/guarded"
+	"github.com/proxyfleet/fleet/internal/custom/panics"
+	"github.com/proxyfleet/fleet/internal/custom/stuck"
+	"github.com/proxyfleet/fleet/internal/file/boltfile"
+	"github.com/proxyfleet/fleet/provider"
+	"github.com/proxyfleet/fleet/proxy"
+	"github.com/proxyfleet/fleet/service/internal/teardown"
+)
+
+// DownOptions configures [Down]. Its functions get Managed records that have an instance or may have one, and are not called concurrently.
+type DownOptions struct {
+	// Confirm is called before anything changes, if there is an instance to delete. Down returns its error. Defaults to consenting.
+	Confirm func(records []*proxy.Proxy) error
+	// Progress is called about once a second with the records that are left. Defaults to none.
+	Progress func(left []*proxy.Proxy)
+	// Timeout bounds the deletions, from the confirmation on. It must cover the Settle of the providers; see [provider.Delays]. The
+	// search for other instances takes up to a minute more. Defaults to 10m.
+	Timeout time.Duration
+}
+
+// Down deletes the instances that [Config.StateFile] records, and removes its Managed proxies and its pools. It takes the Config of
+// [Start], and fails while a service holds the file. It creates no instance and no state file, and leaves External proxies and the lease
+// file as they are, so the next Start builds the fleet anew.
+//
+// Down returns nil only if the providers have no instance of the fleet left. Otherwise its error names each one. A record stays until its
+// instance is proven absent, so Down may be interrupted and called again. It never deletes an instance that the file does not record,
+// because another installation may have the same identity.
+func Down(ctx context.Context, c Config, o DownOptions) (err error) {
+	err = errors.Join(c.validate(), refuse(c.StateFile == "", "StateFile", "is required"), refuse(o.Timeout < 0, "DownOptions.Timeout", "must not be negative"))
+	if err != nil {
+		return fmt.Errorf("service: configuration: %w", err)
+	}
+	if c, _, err = c.withDocuments(); err != nil {
+		return err
+	}
+	f, err := openExistingState(c)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, f.close(err)) }()
+	t := teardown.Teardown{Records: "the state file " + c.StateFile, Confirm: o.Confirm, Progress: o.Progress, Timeout: cmp.Or(o.Timeout, teardown.DefaultTimeout)}
+	if f.state == nil {
+		if c.Fleet == "" {
+			return fmt.Errorf("state file %s: %w, and there is no fleetID to find instances by", c.StateFile, fs.ErrNotExist)
+		}
+		t.Records += ", which does not exist"
+		c.StateFile = ""
+	}
+	c = c.withDefaults(f)
+	providers, err := provider.Open(c.Providers, c.ProviderTypes, c.providerEnvironment())
+	if err != nil {
+		return err
+	}
+	guard, calls := panics.NewGuard(c.Logger, nil), stuck.NewCalls(c.Logger)
+	for name, p := range providers {
+		providers[name] = provider.WithTracing(guarded.Provider(name, p, guard, calls), name, c.TracerProvider)
+	}
+	t.Store, _ = c.Store.(*proxy.Memory) // with or without a file
+	t.Pools = c.Pools
+	t.Fleet = fleet.Config{
+		Fleet: c.Fleet, Providers: providers, Intervals: c.Intervals, ShutdownTimeout: c.ShutdownTimeout, Logger: c.Logger, TracerProvider: c.TracerProvider,
+	}
+	return t.Run(ctx)
+}
+
+// openExistingState opens the state file, unless there is none.
+func openExistingState(c Config) (f files, err error) {
+	if _, err := os.Stat(c.StateFile); errors.Is(err, fs.ErrNotExist) {
+		return f, nil
+	}
+	if err = f.openState(c); errors.Is(err, boltfile.ErrInUse) {
+		err = fmt.Errorf("%w: stop its server first", err)
+	}
+	return f, err
+}

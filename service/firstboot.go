@@ -1,0 +1,51 @@
+package service
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/proxyfleet/fleet"
+	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/internal/network/dial"
+	"github.com/proxyfleet/fleet/proxy"
+)
+
+const providerDocs = "https://github.com/proxyfleet/fleet/blob/main/docs/providers/"
+
+// firstBootHint returns the likely reason why probes cannot connect to a Managed proxy that was never Ready, or "".
+func firstBootHint(e fleet.Explanation, providerType string) string {
+	s := e.Proxy.Status
+	neverReady := s.FirstReadyTime.IsZero() && !e.Proxy.Created.IsZero() && s.Phase != proxy.Ready
+	if !neverReady || s.Instance.ID == "" || len(e.Probes) == 0 || providerType == "local" {
+		return ""
+	}
+	cause := connectCause(e.Probes[0], s.Instance.Port, providerType)
+	if cause == "" {
+		return ""
+	}
+	created := s.Instance.Planned.Std()
+	if e.Observed != nil && !e.Observed.Instance.Created.IsZero() {
+		created = e.Observed.Instance.Created
+	}
+	return fmt.Sprintf("Its instance is %v old, and it was never Ready. %s", max(0, e.At.Sub(created)).Round(time.Second), cause)
+}
+
+func connectCause(last health.Result, port int32, providerType string) string {
+	network := map[string]string{
+		"ec2": "ec2.md#setup", "gcp": "gcp.md#setup", "proxmox": "proxmox.md#setup", "pod": "pod.md#networking",
+		"kvm": "libvirt.md#set-up-a-host", "kvm2": "libvirt.md#set-up-a-host",
+	}
+	step := providerDocs + cmp.Or(network[providerType], "README.md")
+	switch {
+	case last.Message == dial.ConnectTimeout:
+		return fmt.Sprintf("Connections to port %d time out, so a firewall probably drops them. Open that port to the server and the crawlers: %s", port, step)
+	case last.Party != health.PartyDial:
+		return ""
+	case strings.Contains(last.Message, "refused"):
+		return fmt.Sprintf("Connections to port %d are refused, so its first boot has probably not started the proxy yet. "+
+			"If that takes more than a few minutes, read its console: %sREADME.md#first-boot", port, providerDocs)
+	}
+	return fmt.Sprintf("Port %d cannot be reached, so a route is probably missing, or a firewall rejects the connections: %s", port, step)
+}

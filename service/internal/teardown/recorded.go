@@ -1,0 +1,54 @@
+package teardown
+
+import (
+	"context"
+	"time"
+
+	"github.com/proxyfleet/fleet/provider"
+	"github.com/proxyfleet/fleet/proxy"
+)
+
+// recorded is a provider that finds only the instances that some records name. Installations with the same identity give proxies with
+// the same name the same ID and marks, so the reconciler alone would delete an instance that another has created under that name.
+type recorded struct {
+	provider.Provider
+	records map[string]*proxy.Proxy // by UID, as they were before the teardown
+	settle  time.Duration
+}
+
+func newRecorded(p provider.Provider, records []*proxy.Proxy) recorded {
+	r := recorded{p, map[string]*proxy.Proxy{}, provider.DefaultDelays().Settle}
+	if d, ok := provider.As[provider.Delayer](p); ok {
+		r.settle = max(d.Delays().Settle, time.Minute) // records have whole seconds, and another clock
+	}
+	for _, record := range records {
+		r.records[record.UID] = record
+	}
+	return r
+}
+
+func (r recorded) Unwrap() provider.Provider { return r.Provider }
+
+func (r recorded) Get(ctx context.Context, ref provider.Ref) (provider.Instance, error) {
+	in, err := r.Provider.Get(ctx, ref)
+	if err == nil && !r.holds(ref.UID, in) {
+		return provider.Instance{}, provider.ErrNotFound
+	}
+	return in, err
+}
+
+// holds reports whether a record names an instance: by its incarnation or, if no create was answered, by its ID and its age.
+func (r recorded) holds(uid string, in provider.Instance) bool {
+	p := r.records[uid]
+	if p == nil {
+		return false
+	}
+	switch known := p.Status.Instance; {
+	case known.Incarnation != "" && in.Incarnation != "":
+		return known.Incarnation == in.Incarnation
+	case known.ID != in.ID && !provider.Completes(in.ID, known.ID):
+		return false
+	default:
+		return in.Created.IsZero() || in.Created.After(p.Created.Std().Add(-r.settle)) && in.Created.Before(known.Planned.Std().Add(r.settle))
+	}
+}
