@@ -131,7 +131,7 @@ func newRun(p Program) *cobra.Command {
 		cli.FlagGroup{Title: "Proxy lists and manifests", Names: "proxies-* fallback-proxies* byte-limit* secrets-dir documents-poll allow-delete invalid-exit-code"},
 		cli.FlagGroup{Title: "Gateway", Names: "gateway-*"},
 		cli.FlagGroup{Title: "Leases and cooldowns", Names: "lease-ttl lease-policy max-lease-ttl *cooldown* exit-url"},
-		cli.FlagGroup{Title: "Server", Names: "listen state leases token-file clients-file lease-token-file insecure-no-token allow-host tls-* health-workers shutdown-timeout"},
+		cli.FlagGroup{Title: "Server", Names: "listen state leases token-file clients-file lease-token-file insecure-no-token allow-host tls-* health-workers no-pool-repair shutdown-timeout"},
 		cli.FlagGroup{Title: "Logs and metrics", Names: "log-* access-log* metrics-listen trace-*"},
 		cli.FlagGroup{Title: "Kubernetes", Names: "kubernetes " + strings.Join(o.clusterFlags, " ")},
 		cli.FlagGroup{Title: "Providers and their instances", Names: "*"},
