@@ -133,6 +133,9 @@ func evidence(refused bool, share, factor float64) float64 {
 	return e
 }
 
+// WatchUnknown takes a refusal with an answer that the share has not had. That is far more likely from a new cause.
+func (c *Chance) WatchUnknown() { c.rise += math.Log(settleAfter / 2) }
+
 // Rise returns the evidence that the latest attempts have a higher share.
 func (c *Chance) Rise() float64 { return c.rise }
 

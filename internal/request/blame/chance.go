@@ -2,6 +2,7 @@ package blame
 
 import (
 	"math"
+	"slices"
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/decision"
@@ -44,7 +45,9 @@ type chance struct {
 	attempts int // in this state
 	share    limit.Chance
 	atSpeed  limit.Chance // measured since the slowdown was undone
-	early    []earlyRefusal
+	// kinds are the answers that make up the share, and kindsAtSpeed those of atSpeed.
+	kinds, kindsAtSpeed []classify.Kind
+	early               []earlyRefusal
 
 	// interrupted reports whether more refusals have ended byChance. They may have been an outage or bad URLs, so the share is tested again.
 	interrupted bool
@@ -92,8 +95,11 @@ func (v *Visit) setChance(to chanceState, why decision.Reason, now time.Time) {
 		v.h.config.Store.SetChance(v.targetName, s.part, false)
 	}
 	interrupted := c.state == byChance && c.share.Rise() > c.share.Fall()
+	if to == noChance && !interrupted {
+		c.kinds = nil
+	}
 	c.scout.end()
-	*c = chance{state: to, interrupted: interrupted, since: now, share: c.share, scout: c.scout}
+	*c = chance{state: to, interrupted: interrupted, since: now, share: c.share, kinds: c.kinds, scout: c.scout}
 }
 
 func (c *chance) isTestDue(now time.Time) bool {
@@ -133,7 +139,7 @@ func (v *Visit) measureChance(a Answer, at *address, now time.Time) {
 		v.watchScout(a, at, now)
 	case !v.mayBeChance(a), v.mayBeBadURL(now):
 	case c.state == noChance:
-		c.note(at, !a.Kind.Succeeded(), v.waited, a.Took)
+		c.note(a, at, v.waited)
 	case at.served > 0 && c.explainsRun(at, v.Session):
 		v.watchShare(a, at, now)
 	}
@@ -145,12 +151,23 @@ func (v *Visit) mayBeBadURL(now time.Time) bool {
 }
 
 // note takes an answer while the other rules decide.
-func (c *chance) note(at *address, refused bool, waited, took time.Duration) {
-	c.futility.NoteTimes(waited, took)
+func (c *chance) note(a Answer, at *address, waited time.Duration) {
+	refused := !a.Kind.Succeeded()
+	c.futility.NoteTimes(waited, a.Took)
 	c.futility.Note(refused, at.run > 0)
 	if c.futility.IsSlowed() {
 		at.slowed = at.slowed.With(refused)
 	}
+	if c.futility.IsSlowed() && !c.interrupted {
+		c.kinds = withKind(c.kinds, a.Kind)
+	}
+}
+
+func withKind(kinds []classify.Kind, k classify.Kind) []classify.Kind {
+	if k.Succeeded() || slices.Contains(kinds, k) {
+		return kinds
+	}
+	return append(kinds, k)
 }
 
 // explainsRun reports whether the refusals in a row of an address are too few for a ban. Some addresses are refused far more often than others, but
@@ -188,9 +205,12 @@ func (v *Visit) watch(a Answer, at *address, now time.Time) {
 	if c.state == byChance && c.attempts > calmAttempts { // the share is that of all addresses by now
 		own = limit.Sample{}
 	}
-	if a.Kind.Succeeded() {
+	switch {
+	case a.Kind.Succeeded():
 		c.share.Watch(false, own)
-	} else {
+	case a.Kind != classify.Unanswered && !slices.Contains(c.kinds, a.Kind): // a limit may ban for a few of its own refusals
+		c.share.WatchUnknown()
+	default:
 		c.early = append(c.early, earlyRefusal{now.Add(min(v.site.usual.median, minPatience) - a.Took), own})
 	}
 	for len(c.early) > 0 && (!now.Before(c.early[0].due) || len(c.early) > calmAttempts) {
@@ -205,8 +225,10 @@ func (v *Visit) watchShare(a Answer, at *address, now time.Time) {
 	c := &v.site.chance
 	v.watch(a, at, now)
 	c.atSpeed.Measure(!a.Kind.Succeeded())
+	c.kindsAtSpeed = withKind(c.kindsAtSpeed, a.Kind)
 	if c.attempts == calmAttempts { // only once, or it would follow a limit that tightens slowly
 		c.share = c.atSpeed
+		c.kinds = c.kindsAtSpeed
 	}
 	switch alarm := chanceAlarm + math.Log1p(float64(c.attempts)/calmAttempts); {
 	case c.share.Rise() > alarm:
