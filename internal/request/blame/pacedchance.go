@@ -9,9 +9,10 @@ import (
 
 const (
 	// An interval is clearly slower if it exceeds the mean of the last paceMemory attempts by clearlySlower.
-	paceMemory, clearlySlower = 512, 1.15
-	// limitAlarm is the evidence that a pace has become too quick.
-	limitAlarm = 2
+	paceMemory, clearlySlower = 512, 1.1
+	// limitAlarm is the evidence that a pace has become too quick, at slowPace or more. A quicker pace has more occasions for a coincidence, and
+	// needs more. The crawl TestStalls/noisy-limit fails without that.
+	limitAlarm, slowPace = 2, 5 * time.Second
 )
 
 // pacedChance measures chance at a site with a limit, whose pace keeps shortening. Only clearly slower attempts count, or else the refusals of a pace
@@ -34,6 +35,11 @@ func (p *pacedChance) note(interval time.Duration, refused, reported bool) {
 	}
 }
 
+func (p *pacedChance) isTooQuick() bool {
+	quicker := max(slowPace.Seconds()/p.interval.Seconds(), 1)
+	return p.Rise() > min(limitAlarm*quicker, chanceAlarm)
+}
+
 // confirmIfTooQuick takes a page, and the earlier refusals of its URL. If refusals were far rarer at a slower pace, they are no chance.
 func (s *site) confirmIfTooQuick(interval time.Duration, cleared []*refusal) []Refusal {
 	if s.confirmed == 0 || interval == 0 {
@@ -46,7 +52,7 @@ func (s *site) confirmIfTooQuick(interval time.Duration, cleared []*refusal) []R
 			p.note(r.interval, true, r.isReported())
 		}
 	}
-	if p.Rise() <= limitAlarm {
+	if !p.isTooQuick() {
 		return nil
 	}
 	limited := slices.DeleteFunc(slices.Clone(s.since(s.confirmed, ofSite)), func(r *refusal) bool { return !r.isCleared() })

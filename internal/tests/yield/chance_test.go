@@ -58,7 +58,7 @@ func chanceCrawls() (all []named) {
 		c.exits = append(make([]exit, 10), exit{paid: true})
 		c.answers = when(func(r *request) bool { return !r.exits[r.from].paid && r.luck("score") < 0.5 }, refuse(403))
 	})
-	vary("joined-by-fail2ban", goal{ratio: 0.5, noBan: true, bans: 4}, func(c *crawl) { c.answers = firstOf(changing(firstOf(), 100, fail2ban()), c.answers) })
+	vary("joined-by-fail2ban", goal{ratio: 0.5, noBan: true, bans: 3}, func(c *crawl) { c.answers = firstOf(changing(firstOf(), 100, fail2ban()), c.answers) })
 	vary("counted-refusals", goal{ratio: 3, polite: true}, func(c *crawl) {
 		c.answers = perSecond(0.3).blocking(1, 5, untilQuiet).behaviour()
 	})
