@@ -952,11 +952,31 @@ components:
           description: the time that requests have waited for a proxy, or for the pace of their target.
           type: integer
           format: int64
+    Decision:
+      description: a change in how the fleet treats a target, such as a pause or a slowdown. Its texts are for people, and may change.
+      type: object
+      required: [at, change, reason]
+      properties:
+        at:
+          description: when it was made.
+          type: string
+          format: date-time
+        change:
+          description: '`change` names the new state, and `reason` has the evidence.'
+          type: string
+        reason:
+          description: '`change` names the new state, and `reason` has the evidence.'
+          type: string
     Diagnosis:
       description: how the crawl of one target has gone in the last minute, and what to do about it.
       type: object
       required: [target, state, summary, requests, usableProxies]
       properties:
+        decisions:
+          description: the latest that the fleet has made about the target, the oldest first. Since 0.10.0.
+          type: array
+          items:
+            $ref: '#/components/schemas/Decision'
         findings:
           description: the most important one first.
           type: array
@@ -1704,6 +1724,9 @@ components:
           description: '`ignoreRetryAfter` and `maxCooldownSeconds` come from the target''s rule.'
           type: number
           format: double
+        none:
+          description: 'whether the target''s rule has `pace: none`, so that a refusal calls only for a retry. Since 0.10.0.'
+          type: boolean
         repeat:
           description: 'comes from the target''s rule, if set: none, default, get or post.'
           type: string
