@@ -288,7 +288,7 @@ func TestAClientThatReportsOnlyRateLimits(t *testing.T) {
 	})
 }
 
-func TestPaceNone(t *testing.T) {
+func TestCooldownsWithPaceNone(t *testing.T) {
 	none := []lease.Rule{{Name: "shop", Pace: lease.PaceNone}}
 	for name, c := range map[string]struct {
 		report lease.Report

@@ -174,7 +174,9 @@ func (m *Memory) reportOnTarget(p *member, t *slot, r report, now time.Time) {
 		m.throttle.sharedQuotaSpent(p, t, r, now)
 		return
 	}
-	m.startCooldown(p, t, r, now)
+	if !m.rules.of(r.key).ignores(r, t) {
+		m.startCooldown(p, t, r, now)
+	}
 }
 
 // endCooldowns ends the cooldowns that a success refutes. The slowdowns stay, because it refutes only the length of the wait.
@@ -230,9 +232,6 @@ func (m *Memory) presumeFallbackPage(h *held, now time.Time) {
 // p is nil if the proxy is gone.
 func (m *Memory) startCooldown(p *member, by *slot, r report, now time.Time) {
 	rule, last := m.rules.of(r.key), m.cooldowns.latest(p, by, r.key)
-	if rule.ignores(r) && !by.granted.Endpoint.Rotating { // That only changes its exit.
-		return
-	}
 	cooling := last != nil && last.until.After(now)
 	r = r.afterEarlyTrial(m.cooldowns.early.left(last, now))
 	w := window{report: r, by: by, rule: rule, silent: r.kind == noResponse, backoff: m.throttle.learnsFrom(p, by, r, last)}

@@ -173,9 +173,9 @@ func (r *rule) rateWith(learned pace.Limits) float64 {
 // learns reports whether refusals may teach a pace.
 func (r *rule) learns() bool { return r.Pace != PaceFixed && r.Pace != PaceNone }
 
-// ignores reports whether a refusal starts no cooldown.
-func (r *rule) ignores(refusal report) bool {
-	return r.Pace == PaceNone && refusal.Detected && r.retryAfter(refusal.RetryAfter) == 0
+// ignores reports whether a refusal starts no cooldown. That of a rotating proxy only changes its exit, and still counts.
+func (r *rule) ignores(refusal report, by *slot) bool {
+	return r.Pace == PaceNone && refusal.Detected && r.retryAfter(refusal.RetryAfter) == 0 && !by.granted.Endpoint.Rotating
 }
 
 // mayBackOffForBan reports whether a report is a ban that costs only a backoff at an address which the target has served.

@@ -13,21 +13,44 @@ import (
 
 // Each test of this file is for one rule. Its table has the faults that the rule cures, and the crawls that look the same and that it must spare.
 
-func TestRefusedFromTheStart(t *testing.T)             { runBothSides(t, refusedFromTheStart()) }
-func TestSteering(t *testing.T)                        { runBothSides(t, steeredCrawls()) }
-func TestFallbackForNewHost(t *testing.T)              { runBothSides(t, newHosts()) }
-func TestOnlyProxyAt503(t *testing.T)                  { runBothSides(t, onlyProxyAt503()) }
-func TestRefusedSessions(t *testing.T)                 { runBothSides(t, refusedSessions()) }
-func TestQuickBlockPagesKeepNoAddressOut(t *testing.T) { runBothSides(t, quickAnswers()) }
+func TestRefusedFromTheStart(t *testing.T) {
+	testenv.Simulation(t)
+	economize(t)
+	runNamed(t, refusedFromTheStart())
+}
+
+func TestSteering(t *testing.T) {
+	testenv.Simulation(t)
+	economize(t)
+	runNamed(t, steeredCrawls())
+}
+
+func TestFallbackForNewHost(t *testing.T) {
+	testenv.Simulation(t)
+	economize(t)
+	runNamed(t, newHosts())
+}
+
+func TestOnlyProxyAt503(t *testing.T) {
+	testenv.Simulation(t)
+	economize(t)
+	runNamed(t, onlyProxyAt503())
+}
+
+func TestRefusedSessions(t *testing.T) {
+	testenv.Simulation(t)
+	economize(t)
+	runNamed(t, refusedSessions())
+}
+
+func TestQuickBlockPagesKeepNoAddressOut(t *testing.T) {
+	testenv.Simulation(t)
+	economize(t)
+	runNamed(t, quickAnswers())
+}
 
 func bothSides() []named {
 	return slices.Concat(refusedFromTheStart(), steeredCrawls(), newHosts(), onlyProxyAt503(), refusedSessions(), quickAnswers())
-}
-
-func runBothSides(t *testing.T, all []named) {
-	testenv.Simulation(t)
-	economize(t)
-	runNamed(t, all)
 }
 
 // refusedFromTheStart has addresses whose limit an earlier job has spent, and others that are banned.
