@@ -132,13 +132,10 @@ func both[T any](own, also func(T)) func(T) {
 // needs no probe for one interval.
 func (f *Fleet) Served(key string) { f.engine.Served(key) }
 
-// Unreachable returns the times of the first and the last of the latest probes of this process that have all failed to connect to a
-// proxy, with no page served between them. Both are zero if there is no such probe. Pools find their dead members with it.
+// Unreachable returns since when all probes of this process have failed to connect to a proxy, with no page served, and the time of
+// the last probe. first is zero if the proxy was reached, and both are zero before any probe. Pools find their dead members with it.
 func (f *Fleet) Unreachable(p *proxy.Proxy) (first, last time.Time) {
 	s, _ := f.engine.Snapshot(p.Key.String(), p.Status.Instance.Incarnation)
-	if s.UnreachableSince.IsZero() {
-		return first, last
-	}
 	return s.UnreachableSince, s.Last.At
 }
 

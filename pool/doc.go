@@ -56,8 +56,8 @@
 // page, and another member in its zone was healthy. Most members must be Ready. A proxy that accepts connections is never replaced for
 // failed probes, because the probe's URL may be at fault.
 //
-// One member is repaired at a time, whatever its age. It leaves once its successor is Ready. If the conditions cease to hold before
-// that, as after a recovery or a restart, the successor leaves. No repair begins while a member has never been Ready.
+// One member is repaired at a time, whatever its age. It leaves once its successor is Ready, also after a restart. If it recovers
+// first, the pool shrinks: the successor leaves, unless MinAge keeps it. No repair begins while a member has never been Ready.
 //
 // # Bans
 //

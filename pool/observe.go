@@ -23,6 +23,7 @@ type facts struct {
 	need    need   // zero without Demand
 	failure string // of the last pass
 
+	repairs     bool // dead members are replaced
 	repairAfter time.Duration
 	zoneErrors  map[string]string // see failures.zones
 
@@ -46,7 +47,8 @@ func (c *Controller) sampleLoad(s *state) {
 
 // observe gathers the facts from caches. Between recounts its cost does not depend on the rest of the fleet.
 func (c *Controller) observe(ctx context.Context, p *Pool, s *state, r requests) (f *facts, err error) {
-	f = &facts{now: time.Now(), pool: p, spec: p.Spec.WithDefaults(), invalid: Validate(p.Spec), failure: s.failure, repairAfter: c.cfg.RepairAfter}
+	f = &facts{now: time.Now(), pool: p, spec: p.Spec.WithDefaults(), invalid: Validate(p.Spec), failure: s.failure}
+	f.repairs, f.repairAfter = c.cfg.Unreachable != nil, c.cfg.RepairAfter
 	if p.UnknownProvider {
 		f.invalid = fmt.Errorf("no provider %q is configured; configure it, or edit spec.template.provider", p.Spec.Template.Provider)
 	}

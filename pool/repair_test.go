@@ -63,7 +63,8 @@ func TestRestartDeletesNoDeadMemberEarly(t *testing.T) {
 		w.kill()
 		w.lead()
 		w.wait(9 * time.Minute)
-		w.equal("members", w.names(), "p-2 p-3 p-4")
+		w.equal("members", w.names(), "p-1 p-2 p-3 p-4")
+		w.has(2, 5, 1)
 	})
 }
 
@@ -107,5 +108,58 @@ func TestMemberThatServesPagesStays(t *testing.T) {
 			w.served("crawl/p-1")
 		}
 		w.has(2, 3, 0)
+	})
+}
+
+func TestInterruptedRepairKeepsItsSuccessor(t *testing.T) {
+	for name, interrupt := range map[string]func(*world){
+		"restart":       func(w *world) { w.kill(); w.lead() },
+		"the URL fails": func(w *world) { w.cause(troubles{dead: "p-4", urlFails: "p-"}) },
+		"partition":     func(w *world) { w.cause(troubles{cutOff: []string{""}}) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			run(t, fixed(3, 8), func(w *world) {
+				w.die("p-1")
+				for range 3 {
+					w.cause(troubles{dead: "p-4"})
+					w.wait(15 * time.Minute)
+					interrupt(w)
+					w.wait(3 * time.Minute)
+				}
+				w.equal("members", w.names(), "p-1 p-2 p-3 p-4")
+				w.cause(troubles{})
+				w.wait(2 * time.Minute)
+				w.equal("members", w.names(), "p-2 p-3 p-4")
+				w.has(3, 4, 1)
+			})
+		})
+	}
+}
+
+func TestSurplusDuringAnOutageIsNoSuccessor(t *testing.T) {
+	for _, trouble := range []troubles{{urlFails: "p-"}, {cutOff: []string{"a"}}, {cutOff: []string{"a", "b", "c"}}} {
+		spec := fixed(6, 9)
+		spec.Zones = []string{"a", "b", "c"}
+		run(t, spec, func(w *world) {
+			before := w.names()
+			w.cause(trouble)
+			for _, n := range []int32{6, 7, 6} {
+				w.scale(n)
+				w.wait(15 * time.Minute)
+			}
+			w.equal("members", w.names(), before)
+		})
+	}
+}
+
+func TestSuccessorReplacesNoMemberThatAcceptsConnections(t *testing.T) {
+	run(t, fixed(5, 8), func(w *world) {
+		w.locked(func() { w.boot = 5 * time.Minute })
+		w.wait(10 * time.Minute)
+		w.cause(troubles{dead: "p-2", urlFails: "p-1"})
+		w.wait(12 * time.Minute)
+		w.cause(troubles{urlFails: "p-1"})
+		w.wait(10 * time.Minute)
+		w.equal("members", w.names(), "p-1 p-2 p-3 p-4 p-5")
 	})
 }
