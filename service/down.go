@@ -52,8 +52,8 @@ func Down(ctx context.Context, c Config, o DownOptions) (err error) {
 	defer func() { err = errors.Join(err, f.close(err)) }()
 	t := teardown.Teardown{Records: "the state file " + c.StateFile, Confirm: o.Confirm, Progress: o.Progress, Timeout: cmp.Or(o.Timeout, teardown.DefaultTimeout)}
 	if f.state == nil {
-		if c.Fleet == "" {
-			return fmt.Errorf("state file %s: %w, and there is no fleetID to find instances by", c.StateFile, fs.ErrNotExist)
+		if c.Fleet == "" || len(c.Providers) == 0 {
+			return fmt.Errorf("state file %s: %w, and finding instances without it needs a fleetID and a provider", c.StateFile, fs.ErrNotExist)
 		}
 		t.Records += ", which does not exist"
 		c.StateFile = ""

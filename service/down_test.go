@@ -25,6 +25,7 @@ type lab struct {
 	t           *testing.T
 	silent      atomic.Value // the ID for which Get and Delete do not answer
 	hides       atomic.Bool  // Get finds nothing
+	stopping    atomic.Bool  // List shows all as Terminating
 	failCreates atomic.Bool
 	loseAnswers atomic.Bool // of Create and Get
 }
@@ -61,7 +62,13 @@ func (l *lab) List(ctx context.Context) ([]provider.Instance, error) {
 	if l.loseAnswers.Load() {
 		return nil, provider.ErrTransient
 	}
-	return l.Provider.List(ctx)
+	all, err := l.Provider.List(ctx)
+	if l.stopping.Load() {
+		for i := range all {
+			all[i].State = provider.Terminating
+		}
+	}
+	return all, err
 }
 
 func (l *lab) answer(in provider.Instance, err error) (provider.Instance, error) {
@@ -224,5 +231,20 @@ func TestDownDeletesAnInstanceThatIsOnlyListed(t *testing.T) {
 		l.hides.Store(true)
 		l.down(c)
 		l.has(0)
+	})
+}
+
+// At GCP, a VM that is only being stopped is Terminating too.
+func TestDownNamesOtherInstancesThatShutDown(t *testing.T) {
+	inLab(t, func(l *lab) {
+		l.run(l.install("p"))
+		l.stopping.Store(true)
+		l.down(l.install("p"), l.has(4)[0].ID)
+	})
+}
+
+func TestDownFailsWithNowhereToLook(t *testing.T) {
+	inLab(t, func(l *lab) {
+		l.down(service.Config{Fleet: "my-fleet", StateFile: filepath.Join(t.TempDir(), "typo.db")}, "does not exist")
 	})
 }

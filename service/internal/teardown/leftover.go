@@ -63,13 +63,13 @@ func (t *Teardown) unrecordedAt(ctx context.Context, name string, records []*pro
 	}
 	for _, in := range all {
 		switch {
-		case in.Marks.Fleet != t.Fleet.Fleet, in.State == provider.Terminating:
-		case p.holds(in.Marks.UID, in):
+		case in.Marks.Fleet != t.Fleet.Fleet:
+		case !p.holds(in.Marks.UID, in): // also if it is Terminating, because it may only be stopping
+			lines = append(lines, fmt.Sprintf("  %s, of provider %q", in.ID, name))
+		case in.State != provider.Terminating:
 			if failure := p.Delete(ctx, provider.Ref{ID: in.ID, UID: in.Marks.UID, Incarnation: in.Incarnation}); failure != nil {
 				err = errors.Join(err, fmt.Errorf("provider %q still lists %s: %w", name, in.ID, failure))
 			}
-		default:
-			lines = append(lines, fmt.Sprintf("  %s, of provider %q", in.ID, name))
 		}
 	}
 	slices.Sort(lines)
