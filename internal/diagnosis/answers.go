@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/traffic"
 )
 
@@ -192,6 +193,10 @@ func (f *Facts) lostPages() finding {
 		return found(traffic.Failing, "site_errors", f.site()+" is returning server errors",
 			fmt.Sprintf("%s The latest error had status %d.", evidence, f.Status),
 			"The site may be overloaded or broken. Crawl it more slowly, or later; the access log has the result of each request.")
+	case m.Denied >= m.lost() && f.Rule.Pace == lease.PaceNone:
+		return found(traffic.Failing, "pages_refused", f.site()+" is refusing some requests",
+			fmt.Sprintf("%s The latest refusal had status %d. The rule has pace: none, so the fleet does not look for the cause.", evidence, f.Status),
+			"Remove pace: none, so that the fleet slows down at a rate limit and avoids banned addresses.")
 	case m.Denied >= m.lost():
 		return found(traffic.Failing, "pages_refused", f.site()+" is refusing some requests",
 			fmt.Sprintf("%s The latest refusal had status %d, and the refusals are not specific to any address.", evidence, f.Status),

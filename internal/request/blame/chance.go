@@ -63,7 +63,7 @@ type earlyRefusal struct {
 	own limit.Sample
 }
 
-// loneness says whether a refusal is lone, as [limit.Futility] defines it, once its URL is cleared.
+// loneness says whether a refusal is lone, as [limit.Futility] defines it, once its URL is served.
 type loneness uint8
 
 const (
@@ -189,11 +189,12 @@ func (v *Visit) loneness(a Answer) loneness {
 	return loneAtFullSpeed
 }
 
-// noteCleared takes refusals whose URL is cleared.
-func (c *chance) noteCleared(cleared ...*refusal) {
-	for _, r := range cleared {
-		if r.lone != notLone {
+// noteServed takes the URL of a page. A crawl that retries nothing thus gets no scout, each of whose refusals would lose a page.
+func (c *chance) noteServed(url digest, refusals []*refusal) {
+	for _, r := range refusals {
+		if r.url == url && r.lone != notLone {
 			c.futility.NoteLone(r.lone == loneWhileSlowed, r.at)
+			r.lone = notLone
 		}
 	}
 }

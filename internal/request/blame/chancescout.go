@@ -31,7 +31,11 @@ func (s *chanceScout) end() { *s = chanceScout{failed: s.address, pause: s.pause
 
 // postpone sets the time of the next run, after a test has failed or its result has ended. held reports whether that has held for a while.
 func (s *chanceScout) postpone(held bool, now time.Time) {
-	s.pause = min(max(4*s.pause, scoutPause), maxScoutPause)
+	s.pause = max(4*s.pause, scoutPause)
+	if s.address != nil && s.pages < scoutPages/2 { // it has soon met a limit
+		s.pause *= 4
+	}
+	s.pause = min(s.pause, maxScoutPause)
 	if held {
 		s.pause = 0
 	}
@@ -91,13 +95,14 @@ func (v *Visit) watchScout(a Answer, at *address, now time.Time) {
 		if a.Kind.Succeeded() {
 			c.scout.pages++
 		}
-		if v.byChance < 2 && !v.h.urls.get(v.url, now).broken || !v.mayBeBadURL(now) { // at a limit, all requests may be old retries
-			v.watch(a, at, now)
-		}
+	}
+	telling := v.byChance < 2 && !v.h.urls.get(v.url, now).broken || !v.mayBeBadURL(now) // at a limit, all requests may be old retries
+	if telling && (at.served > 0 || at.run == 0) { // the others show a limit that all addresses share, unless they are banned
+		v.watch(a, at, now)
 	}
 	switch {
 	case c.scout.hasFailed(&c.share, now):
-		v.setChance(noChance, decision.Because("the scout was refused more often after %v at full speed, so the slowdown stays", decision.N(c.scout.pages, "page")), now)
+		v.setChance(noChance, decision.Because("the share of refusals grew after %v of the scout, so the slowdown stays", decision.N(c.scout.pages, "page")), now)
 	case c.scout.pages >= scoutPages && now.Sub(c.since) >= scoutTime && c.share.Rise() < 1:
 		v.setChance(byChance, decision.Because("the scout fetched %d pages at full speed, and was refused no more often than at a slow pace", c.scout.pages), now)
 	}

@@ -136,7 +136,7 @@ func (v *Visit) decides(a Answer, now time.Time) bool {
 	return true
 }
 
-// weighUnpaced is Weigh under [lease.PaceNone]. It compares nothing, and leaves a Retry-After to [Judge].
+// weighUnpaced is Weigh under [lease.PaceNone]. It compares nothing, and leaves a rate limit with a Retry-After to [Judge].
 func (v *Visit) weighUnpaced(a Answer, now time.Time) Verdict {
 	v.unpaced = true
 	if h, _ := v.holding(); h != nil {
@@ -147,6 +147,8 @@ func (v *Visit) weighUnpaced(a Answer, now time.Time) Verdict {
 		v.noteServed(a, at, now)
 		v.countPage(at, a.Number)
 	case a.Rotating, a.RetryAfter > 0 && a.Kind == classify.Limited:
+	case a.Kind.Denies() && a.RetryAfter > 0: // Judge would want a comparison
+		return Verdict{Compared: true, Confirmed: []Refusal{{Proxy: a.Proxy, Lease: a.Lease, Kind: a.Kind, RetryAfter: a.RetryAfter}}}
 	case a.Kind.Refuses(), a.Throttled():
 		return Verdict{Compared: true, ByChance: true}
 	case a.Shed:
@@ -197,7 +199,7 @@ func (v *Visit) notePage(a Answer, now time.Time) []Refusal {
 		confirmed = append(confirmed, s.compare(r, v.who)...)
 	}
 	confirmed = append(confirmed, s.confirmIfTooQuick(a.Pacing.Interval, cleared)...)
-	s.chance.noteCleared(cleared...)
+	s.chance.noteServed(v.url, s.refusals)
 	v.beginTestIfDue(a, at, now)
 	return confirmed
 }
@@ -249,7 +251,6 @@ func (v *Visit) addRefusal(a Answer, now time.Time) *refusal {
 	r.Inferred = v.isInferred(a)
 	if a.Final && a.Kind == classify.Limited && !r.Inferred {
 		r.ofURL = urlCleared
-		s.chance.noteCleared(r)
 	}
 	if v.isBelievable(a) && !s.bans.isRepeatedBy(r) {
 		r.wait = mayWait

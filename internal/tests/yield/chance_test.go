@@ -59,6 +59,10 @@ func chanceCrawls() (all []named) {
 		c.answers = when(func(r *request) bool { return !r.exits[r.from].paid && r.luck("score") < 0.5 }, refuse(403))
 	})
 	vary("joined-by-fail2ban", goal{ratio: 0.5, noBan: true, bans: 3}, func(c *crawl) { c.answers = firstOf(changing(firstOf(), 100, fail2ban()), c.answers) })
+	vary("shared-limit-posts", goal{ratio: 0.8, lost: 0.04}, func(c *crawl) { // a pace that is still too quick looks like chance
+		c.answers = perSecond(1).with(func(l *limit) { l.key = together }).behaviour()
+		c.posts, c.once, c.workers = true, true, 8
+	})
 	vary("counted-refusals", goal{ratio: 3, polite: true}, func(c *crawl) {
 		c.answers = perSecond(0.3).blocking(1, 5, untilQuiet).behaviour()
 	})
@@ -87,8 +91,11 @@ func TestPaceNone(t *testing.T) {
 func TestPaceNoneObeysRetryAfter(t *testing.T) {
 	testenv.Simulation(t)
 	economize(t)
-	c := crawl{answers: perWindow(10, 20).asking().behaviour(), pace: "none", proxies: 3, workers: 1, once: true, length: 100, seed: 1}
-	if r := c.through(t, withFleet); r.pages < 130 || r.refusals > 3*5 {
-		t.Errorf("five windows of three addresses give %d pages and %d refusals", r.pages, r.refusals)
+	for _, status := range []int{403, 429, 503} {
+		site := perWindow(10, 20).refusedBy(refuse(status)).asking()
+		c := crawl{answers: site.behaviour(), pace: "none", proxies: 3, workers: 1, once: true, length: 100, seed: 1}
+		if r := c.through(t, withFleet); r.pages < 130 || r.refusals > 3*5 {
+			t.Errorf("status %d: five windows of three addresses give %d pages and %d refusals", status, r.pages, r.refusals)
+		}
 	}
 }

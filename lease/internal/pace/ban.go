@@ -129,8 +129,11 @@ func (s *site) acceptBans(why decision.Reason, now time.Time) {
 // with a rate limit serves an address again after its backoff.
 //
 // TestANetworkDoesNotSlowOtherAddresses fails without this.
-func (s *site) endBlock(ended *block) {
+func (s *site) endBlock(ended *block, served bool) {
 	b := &s.bans
+	if !served && ended.wave == nil { // Its block has begun before the crawl, and says nothing about the site.
+		return
+	}
 	if b.test.endBlock(ended) && ended.explained { // TestBlocksThatEndGetNoScoutForBans of internal/tests/yield fails without this.
 		b.allReturned = true
 	}

@@ -118,7 +118,7 @@ func (s *site) backOff(a *address, v Attempt, r Refusal) time.Duration {
 }
 
 // banBackoff returns the least backoff of an address that is banned while others are served, or 0. An earlier job may have spent the limit of an
-// address, so the answer of a limiter earns only as long a backoff as it has lasted.
+// address, so the answer of a limiter earns a backoff that is little longer than it has lasted.
 //
 // TestRefusedFromTheStart of internal/tests/yield has both cases.
 func (s *site) banBackoff(a *address, v Attempt, r Refusal) time.Duration {
@@ -127,7 +127,7 @@ func (s *site) banBackoff(a *address, v Attempt, r Refusal) time.Duration {
 	case !r.Confirmed:
 		return 0
 	case s.shuns(a) && (r.Kind == TooMany || r.Kind == Unavailable):
-		return min(rounds, v.Now.Sub(a.block.began))
+		return min(rounds, v.Now.Sub(a.block.began)*3/2)
 	case s.shuns(a):
 		return max(rounds, minBanBackoff)
 	case s.bans.kind == singleBans && (a.block.apart || a.block.wave == nil):

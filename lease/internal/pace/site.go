@@ -331,7 +331,7 @@ func (s *site) recover(a *address, v Attempt) {
 		length = 0
 	}
 	s.adoptAfterBlock(a, v, length)
-	s.endBlock(b)
+	s.endBlock(b, a.served)
 	s.refusalKinds.endBlock(a, length, v.Now)
 	s.tolerant = s.tolerant || s.hasTolerated(a, length)
 	s.scout.cheap = s.tolerant && b.confirmed && !a.derived
