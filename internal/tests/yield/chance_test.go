@@ -59,7 +59,7 @@ func chanceCrawls() (all []named) {
 		c.answers = when(func(r *request) bool { return !r.exits[r.from].paid && r.luck("score") < 0.5 }, refuse(403))
 	})
 	vary("joined-by-fail2ban", goal{ratio: 0.5, noBan: true, bans: 3}, func(c *crawl) { c.answers = firstOf(changing(firstOf(), 100, fail2ban()), c.answers) })
-	vary("shared-limit-posts", goal{ratio: 0.8, lost: 0.04}, func(c *crawl) { // a pace that is still too quick looks like chance
+	vary("shared-limit-posts", goal{ratio: 0.8, lost: 0.02}, func(c *crawl) { // a pace that is still too quick looks like chance
 		c.answers = perSecond(1).with(func(l *limit) { l.key = together }).behaviour()
 		c.posts, c.once, c.workers = true, true, 8
 	})
