@@ -136,6 +136,20 @@ func TestLoginAfterTheAddress(t *testing.T) {
 	}
 }
 
+func TestProtocolsColumn(t *testing.T) {
+	for _, c := range [][2]string{
+		{"ip;port;Protocols\nh;1;SOCKS5\nh;2;['socks4', 'socks5']", "socks5h h 1 /; socks5h h 2 /"},
+		{"ip;port;protocols\nh;1;https\nh;2;socks5,http\nh;3;", "http h 1 /; http h 2 /; http h 3 /"},
+		{"ip;port;protocols;scheme\nh;1;socks5;http", "http h 1 /"},
+		{"ip;port;protocols\nh;1;http\nh;2;socks4", "http h 1 /; !3"},
+		{`[{"ip":"h","port":1,"protocols":["https"]},{"ip":"h","port":2,"Protocols":"socks5"}]`, "https h 1 /; http h 2 /"},
+	} {
+		if got := describe(t, c[0]); got != c[1] {
+			t.Errorf("%q is %q, want %q", c[0], got, c[1])
+		}
+	}
+}
+
 func TestPortsByProtocol(t *testing.T) {
 	for _, c := range [][2]string{
 		{`{"data":[{"ip":"h","http_port":1,"socks5_port":2},{"ip":"h","port_http":"3"},{"ip":"h","httpsPort":4}]}`, "http h 1 /; http h 3 /; http h 4 /"},

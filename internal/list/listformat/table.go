@@ -31,7 +31,8 @@ const (
 	httpsPortColumn column = "httpsport"
 	socksPortColumn column = "socksport"
 	schemeColumn    column = "scheme"
-	typeColumn      column = "type" // a scheme, or a word such as "residential"
+	typeColumn      column = "type"      // a scheme, or a word such as "residential"
+	protocolsColumn column = "protocols" // all that a proxy speaks; only in CSV
 	usernameColumn  column = "username"
 	passwordColumn  column = "password"
 	maxLeasesColumn column = "maxleases"
@@ -211,8 +212,32 @@ func parseHeader(line string) *table {
 	t := newTable(titles)
 	if t != nil {
 		t.digest, t.separator = sha256.Sum256([]byte(line)), separator
+		t.useProtocols(titles)
 	}
 	return t
+}
+
+// useProtocols gives the column protocols its meaning, if there is one.
+func (t *table) useProtocols(titles []string) {
+	if i := slices.IndexFunc(titles, func(title string) bool { return columnOf(title) == protocolsColumn }); i >= 0 {
+		t.index[protocolsColumn] = i
+		t.ignored = slices.DeleteFunc(t.ignored, func(title string) bool { return title == titles[i] })
+	}
+}
+
+// socksOnly returns the best scheme in a cell of protocols if all are SOCKS, and otherwise "". There, https may only mean CONNECT.
+func socksOnly(cell string) (scheme string) {
+	for name := range strings.FieldsFuncSeq(strings.ToLower(cell), func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) }) {
+		switch name {
+		case "socks5", "socks5h":
+			scheme = name
+		case "socks4", "socks4a":
+			scheme = cmp.Or(scheme, name)
+		default:
+			return ""
+		}
+	}
+	return scheme
 }
 
 func isData(cell string) bool {
@@ -288,6 +313,7 @@ func (t *table) parseCells(cells []string) (fields, error) {
 	if kind := strings.ToLower(row[typeColumn]); strings.HasPrefix(kind, "http") || strings.HasPrefix(kind, "socks") {
 		f.scheme = cmp.Or(f.scheme, kind)
 	}
+	f.scheme = cmp.Or(f.scheme, socksOnly(row[protocolsColumn]))
 	f.username, f.password = cmp.Or(row[usernameColumn], f.username), cmp.Or(row[passwordColumn], f.password)
 	f.maxLeases, f.rotating = whole(row[maxLeasesColumn]), whole(row[rotatingColumn])
 	f.attributes, f.ignored = t.attributesOf(cells), t.ignoredIn(cells)
