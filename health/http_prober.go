@@ -41,6 +41,10 @@ type HTTPProber struct {
 	// Roots verify the hosts of https URLs, unless Target.TLS has roots of its own. Add the CA of a vendor that signs HTTPS itself.
 	// Defaults to the roots of the system.
 	Roots *x509.CertPool
+	// Dialer connects to proxies. It is called concurrently, and must return when ctx ends. Defaults to a [net.Dialer].
+	Dialer interface {
+		DialContext(ctx context.Context, network, address string) (net.Conn, error)
+	}
 }
 
 var _ Prober = HTTPProber{}
@@ -52,13 +56,16 @@ const userAgent = "proxyfleet"
 func (p HTTPProber) Probe(ctx context.Context, t Target) Result {
 	t = t.withDefaults()
 	t.TLS = p.withRoots(t.TLS)
+	if p.Dialer == nil {
+		p.Dialer = &net.Dialer{KeepAlive: -1}
+	}
 	start := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, t.Timeout)
 	defer cancel()
-	a := &attempt{target: t, protocol: alpnHTTP1, usage: new(dial.Usage)}
+	a := &attempt{prober: p, target: t, protocol: alpnHTTP1, usage: new(dial.Usage)}
 	failed := a.run(ctx)
 	end := time.Now()
-	if a.http1Declined && speaksHTTP2(ctx, t, a.usage) {
+	if a.http1Declined && p.speaksHTTP2(ctx, t, a.usage) {
 		failed = &failure{PartyTarget, onlyHTTP2}
 	}
 	sent, received := a.usage.Take()
@@ -91,13 +98,14 @@ const (
 
 // speaksHTTP2 reports whether the URL's server agrees to HTTP/2 on a new connection. Many servers without HTTP/1.1 just close
 // the connection, so only a second handshake shows the cause.
-func speaksHTTP2(ctx context.Context, t Target, usage *dial.Usage) bool {
-	a := &attempt{target: t, protocol: alpnHTTP2, usage: usage}
+func (p HTTPProber) speaksHTTP2(ctx context.Context, t Target, usage *dial.Usage) bool {
+	a := &attempt{prober: p, target: t, protocol: alpnHTTP2, usage: usage}
 	return a.run(ctx) == nil && a.negotiated == alpnHTTP2
 }
 
 // attempt is one connection of a probe.
 type attempt struct {
+	prober   HTTPProber
 	target   Target
 	usage    *dial.Usage
 	url      *url.URL // the target's
@@ -142,7 +150,7 @@ func (a *attempt) tunneled() bool { return a.url.Scheme == schemeHTTPS || a.prox
 
 // dial connects to the proxy, and through it if the request needs a tunnel.
 func (a *attempt) dial(ctx context.Context) *failure {
-	dialer := dial.Dialer{DialContext: (&net.Dialer{KeepAlive: -1}).DialContext, Header: http.Header{"User-Agent": {userAgent}}, Usage: a.usage}
+	dialer := dial.Dialer{DialContext: a.prober.Dialer.DialContext, Header: http.Header{"User-Agent": {userAgent}}, Usage: a.usage}
 	var ahead []byte
 	var err error
 	if a.tunneled() {

@@ -21,7 +21,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/proxyfleet/fleet/health"
@@ -29,17 +28,14 @@ import (
 	"github.com/proxyfleet/fleet/lease/leasehttp"
 	"github.com/proxyfleet/fleet/metrics"
 	"github.com/proxyfleet/fleet/proxy"
-	"github.com/proxyfleet/fleet/proxylist"
 	"github.com/proxyfleet/fleet/service"
 )
-
-// maxProblems is how many unreadable proxies an error names.
-const maxProblems = 10
 
 // Config configures a [Client]. Only Proxies is required.
 type Config struct {
 	// Proxies are URLs such as http://user:password@host:3128 or socks5h://host:1080. The forms host:port and
-	// host:port:user:password mean http. Blank elements and repetitions are skipped.
+	// host:port:user:password mean http. They may be the lines of a list file: comments, headers, blank elements and
+	// repetitions are skipped.
 	Proxies []string
 	// Rotating marks the proxies as endpoints of a vendor, with many exits each. Defaults to false.
 	Rotating bool
@@ -52,8 +48,8 @@ type Config struct {
 	// Rules set the limits and the block-page matchers (Blocked) of single targets. Unlike Transport.Classify, a matcher leaves it
 	// to comparisons whether the proxy or the URL was refused. Defaults to none.
 	Rules []lease.Rule
-	// Transport has the settings of requests, such as sessions and timeouts. New sets its Store. Probes also trust the roots
-	// of its Base. Each field has a default.
+	// Transport has the settings of requests, such as sessions and timeouts. New sets its Store. Probes also use the roots
+	// and the DialContext of its Base. Each field has a default.
 	Transport leasehttp.Config
 	// Metrics receives the series of the fleet and its requests; see [metrics.Config.Registerer]. Defaults to a private registry, which
 	// [service.Service.MetricsHandler] serves.
@@ -107,7 +103,7 @@ func (c *Client) Close() error {
 }
 
 func (c Config) documents() service.Documents {
-	d := service.Proxies(c.Proxies...)
+	d := service.Proxies(c.list())
 	d.Sources.Lists.Rotating = c.Rotating
 	if c.ProbeURL != "" {
 		d.Sources.Lists.HealthCheck = proxy.HealthCheck{URL: c.ProbeURL, ExpectedStatus: []int32{200, 204}}
@@ -115,22 +111,8 @@ func (c Config) documents() service.Documents {
 	return d
 }
 
-// validate refuses an unreadable proxy, which a list in a file would skip with a warning: a client may have no log.
 func (c Config) validate() error {
-	var problems []error
-	empty := true
-	for i, url := range c.Proxies {
-		if strings.TrimSpace(url) == "" {
-			continue
-		}
-		empty = false
-		if _, err := proxylist.Read(strings.NewReader(url), proxylist.Config{}); err != nil && len(problems) < maxProblems {
-			problems = append(problems, fmt.Errorf("field Proxies[%d]: %w", i, err))
-		}
-	}
-	if empty {
-		problems = append(problems, errors.New("field Proxies: is empty: add URLs such as http://user:password@host:3128"))
-	}
+	problems := c.listProblems()
 	if e, ok := errors.AsType[*proxy.FieldError](proxy.ValidateHealthCheck("", proxy.HealthCheck{URL: c.ProbeURL})); ok {
 		problems = append(problems, fmt.Errorf("field ProbeURL: %s", e.Problem))
 	}

@@ -111,7 +111,8 @@ func TestBadConfiguration(t *testing.T) {
 		config proxyclient.Config
 		want   []string
 	}{
-		"no proxies": {proxyclient.Config{Proxies: []string{" "}}, []string{"Proxies"}},
+		"no proxies":     {proxyclient.Config{Proxies: []string{" "}}, []string{"Proxies"}},
+		"only a comment": {proxyclient.Config{Proxies: []string{"# May"}}, []string{"Proxies: holds no proxy"}},
 		"all problems at once": {
 			proxyclient.Config{Proxies: []string{"127.0.0.1:1", "http://bob:hunter2@host:99999", "ftp://bob:hunter2@host:21"}, ProbeURL: "probe"},
 			[]string{"Proxies[1]", "Proxies[2]", "ProbeURL"},

@@ -3,26 +3,37 @@ package proxyclient
 import (
 	"context"
 	"crypto/tls"
+	"net"
 
 	"github.com/proxyfleet/fleet/health"
 )
 
-// prober returns a prober that trusts the sites and https proxies that requests trust.
+// prober returns a prober that dials as requests do, and trusts the same sites and https proxies.
 func (c Config) prober() health.Prober {
 	base := c.Transport.Base
+	var prober health.HTTPProber
+	if base != nil && base.DialContext != nil {
+		prober.Dialer = dialerFunc(base.DialContext)
+	}
 	if base == nil || base.TLSClientConfig == nil {
-		return health.HTTPProber{}
+		return prober
 	}
 	own := base.TLSClientConfig
 	trust := &tls.Config{RootCAs: own.RootCAs, InsecureSkipVerify: own.InsecureSkipVerify} //nolint:gosec // set by the caller
 	return health.ProberFunc(func(ctx context.Context, t health.Target) health.Result {
 		t.ProxyTLS = trust
 		t.TLS = trust
-		result := health.HTTPProber{}.Probe(ctx, t)
+		result := prober.Probe(ctx, t)
 		if result.Party != health.PartyTLS || trust.RootCAs == nil {
 			return result
 		}
 		t.TLS = nil // the roots may be only those of the crawled sites
-		return health.HTTPProber{}.Probe(ctx, t)
+		return prober.Probe(ctx, t)
 	})
+}
+
+type dialerFunc func(ctx context.Context, network, address string) (net.Conn, error)
+
+func (f dialerFunc) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+	return f(ctx, network, address)
 }
