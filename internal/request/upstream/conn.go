@@ -7,6 +7,7 @@ import (
 	"crypto/tls"
 	"net"
 	"net/http"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -95,8 +96,7 @@ func (c *conn) roundTrip(x *Exchange, req *http.Request) (*http.Response, error)
 	c.mu.Lock()
 	if c.transport == nil {
 		c.line = nil
-		c.transport = x.pool.transports.standard(x)
-		c.transport.DialContext = c.dial
+		c.transport = c.newTransport(x)
 	}
 	t := c.transport
 	c.mu.Unlock()
@@ -143,7 +143,8 @@ func (c *conn) sendByLine(t *http.Transport, req *http.Request) (*http.Response,
 		return c.line.RoundTrip(req)
 	}
 	c.hangUp()
-	secured, err := c.dialTLS(req.Context(), t, net.JoinHostPort(req.URL.Hostname(), cmp.Or(req.URL.Port(), "443")))
+	dialTLS := tlsDialer(t, c.connect)
+	secured, err := dialTLS(req.Context(), net.JoinHostPort(req.URL.Hostname(), cmp.Or(req.URL.Port(), "443")))
 	if err != nil {
 		return nil, err
 	}
@@ -152,43 +153,66 @@ func (c *conn) sendByLine(t *http.Transport, req *http.Request) (*http.Response,
 		c.line = forward.NewLine(secured, dial.Socket(secured), t)
 		return c.line.RoundTrip(req)
 	}
-	ready := make(chan net.Conn, 1)
+	ready := make(chan *tls.Conn, 1)
 	ready <- secured
 	c.line = nil
-	t.DialTLSContext = func(ctx context.Context, _, address string) (net.Conn, error) {
+	useWindows(t, func(ctx context.Context, address string) (*tls.Conn, error) {
 		select {
 		case first := <-ready:
 			return first, nil
 		default:
-			return c.dialTLS(ctx, t, address)
+			return dialTLS(ctx, address)
 		}
-	}
+	}, c.takeLargeWindow)
 	return t.RoundTrip(req)
+}
+
+// takeLargeWindow reports whether the current exchange gets a large window.
+func (c *conn) takeLargeWindow() bool {
+	c.mu.Lock()
+	x := c.user
+	c.mu.Unlock()
+	return x != nil && x.window.take()
 }
 
 // hasDeadlines reports whether a socket supports deadlines, which a line needs. One from the caller's dialer may not.
 func hasDeadlines(socket net.Conn) bool { return socket.SetDeadline(time.Time{}) == nil }
 
-// dialTLS connects to a site, and verifies it.
-func (c *conn) dialTLS(ctx context.Context, t *http.Transport, address string) (*tls.Conn, error) {
-	tunnel, err := c.connect(address)
-	if err != nil {
-		return nil, err
+// tlsDialer returns a function that connects to a site and verifies it, with the present settings of a transport.
+func tlsDialer(t *http.Transport, connect func(address string) (net.Conn, error)) func(context.Context, string) (*tls.Conn, error) {
+	settings := t.TLSClientConfig.Clone()
+	settings.NextProtos = slices.Clone(settings.NextProtos)
+	return func(ctx context.Context, address string) (*tls.Conn, error) {
+		tunnel, err := connect(address)
+		if err != nil {
+			return nil, err
+		}
+		config := settings.Clone()
+		config.ServerName, _, _ = net.SplitHostPort(address)
+		ctx, cancel := context.WithTimeout(ctx, t.TLSHandshakeTimeout)
+		defer cancel()
+		secured := tls.Client(tunnel, config)
+		if err := secured.HandshakeContext(ctx); err != nil {
+			dial.Abort(tunnel)
+			return nil, err
+		}
+		return secured, nil
 	}
-	config := t.TLSClientConfig.Clone()
-	config.ServerName, _, _ = net.SplitHostPort(address)
-	ctx, cancel := context.WithTimeout(ctx, t.TLSHandshakeTimeout)
-	defer cancel()
-	secured := tls.Client(tunnel, config)
-	if err := secured.HandshakeContext(ctx); err != nil {
-		dial.Abort(tunnel)
-		return nil, err
-	}
-	return secured, nil
 }
 
-// dial is the DialContext of the transport.
-func (c *conn) dial(_ context.Context, _, address string) (net.Conn, error) {
+// newTransport returns a standard transport that dials this connection.
+func (c *conn) newTransport(x *Exchange) *http.Transport {
+	t := x.pool.transports.standard(x)
+	t.DialContext = func(_ context.Context, _, address string) (net.Conn, error) { return c.dial(address) }
+	mayUseHTTP2 := x.request.URL.Scheme == "https" && t.ForceAttemptHTTP2 && x.request.Header["Upgrade"] == nil
+	if x.pool.cfg.Gateway && mayUseHTTP2 && !x.usesLine() {
+		useWindows(t, tlsDialer(t, c.dial), c.takeLargeWindow)
+	}
+	return t
+}
+
+// dial opens the socket for a transport.
+func (c *conn) dial(address string) (net.Conn, error) {
 	socket, err := c.connect(address)
 	if err != nil {
 		return nil, err

@@ -64,12 +64,12 @@ func (t *customTransport) roundTrip(x *Exchange, req *http.Request) (*http.Respo
 	return resp, nil
 }
 
-func (t *customTransport) dial(ctx context.Context, network, address string) (net.Conn, error) {
+func (t *customTransport) dial(_ context.Context, network, address string) (net.Conn, error) {
 	t.probation.pass()
 	if network != "tcp" && network != "tcp4" && network != "tcp6" {
 		return nil, fmt.Errorf("a proxy carries only TCP, not %.16q: turn HTTP/3 off", network)
 	}
-	socket, err := t.conn.dial(ctx, network, address)
+	socket, err := t.conn.dial(address)
 	t.failure.Store(nil)
 	if _, refused := errors.AsType[*dial.Error](err); refused || panics.Is(err) {
 		t.failure.Store(&err)

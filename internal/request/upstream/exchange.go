@@ -32,6 +32,7 @@ type Exchange struct {
 	request *http.Request // the caller's
 	conn    *conn
 	slot    *slot
+	window  windowGrant
 	pulse   *dial.Pulse  // of its proxy; nil without Config.CheckAfter
 	body    *requestBody // or nil
 	guarded bool         // it is sent in the background, where no caller could recover
@@ -64,9 +65,18 @@ const (
 )
 
 // silenceError is the cause of an exchange that has timed out without data.
-type silenceError struct{ time.Duration }
+type silenceError struct {
+	limit  time.Duration
+	remedy string // or empty
+}
 
-func (s silenceError) Error() string { return fmt.Sprintf("nothing came for %v", s.Duration) }
+func (s silenceError) Error() string {
+	if s.remedy == "" {
+		return fmt.Sprintf("nothing came for %v", s.limit)
+	}
+	return fmt.Sprintf("nothing came for %v: %s", s.limit, s.remedy)
+}
+
 func (s silenceError) Timeout() bool { return true }
 
 func newExchange(p *Pool, via Via, req *http.Request) *Exchange {
@@ -89,7 +99,7 @@ func (x *Exchange) timeOut() {
 	if x.Stage() == Receiving {
 		limit = x.pool.cfg.Timeout
 	}
-	x.cancel(silenceError{limit})
+	x.cancel(silenceError{limit, x.pool.cfg.TimeoutRemedy})
 }
 
 // noteUpload keeps an upload that moves from timing out.
@@ -285,7 +295,7 @@ func (x *Exchange) peer() peer {
 func (x *Exchange) Abandon() bool {
 	unsent := x.writing.CompareAndSwap(undecided, abandoned)
 	if unsent {
-		x.cancel(silenceError{x.Age().Round(time.Millisecond)})
+		x.cancel(silenceError{limit: x.Age().Round(time.Millisecond)})
 	}
 	return unsent
 }
@@ -372,6 +382,7 @@ func (x *Exchange) Explain(err error) *Failure {
 // another exchange.
 func (x *Exchange) Close(reuse bool) {
 	defer x.slot.release()
+	defer x.window.release()
 	x.timeout.Stop()
 	x.watch.stop()
 	x.detach()

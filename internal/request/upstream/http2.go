@@ -46,6 +46,9 @@ func breaksHTTP2(err error) bool {
 }
 
 func speaksHTTP2(conn net.Conn) bool {
+	if _, ok := conn.(*windowConn); ok {
+		return true
+	}
 	secured, ok := conn.(*tls.Conn)
 	return ok && secured.ConnectionState().NegotiatedProtocol == "h2"
 }

@@ -34,6 +34,8 @@ type Config struct {
 	Timeout time.Duration
 	// HeaderTimeout replaces it for the header, unless it is 0. Both begin anew whenever a part of the request's body is sent.
 	HeaderTimeout time.Duration
+	// TimeoutRemedy is added to the error after either timeout. It may be empty.
+	TimeoutRemedy string
 	// CheckAfter is the time without data after which an exchange checks its proxy, or 0 for never. See [IsProxySilent].
 	CheckAfter time.Duration
 	// Gateway means that the requests are those of other programs. The pool then turns to HTTP/1.1 where HTTP/2 fails, and the caller
@@ -100,6 +102,7 @@ type Pool struct {
 	idle       idleConns
 	slots      slotTable
 	keepAlives keepAlives
+	windows    windowBudget
 	pulses     recent.Map[string, *dial.Pulse] // by proxy
 
 	life context.Context // ends at Close
@@ -112,7 +115,9 @@ func NewPool(c Config) *Pool {
 	c.ProxyTLS = c.ProxyTLS.Clone()
 	guardTLS(c.ProxyTLS, c.Guard)
 	p := &Pool{cfg: c, transports: transports{base: c.Base, custom: c.TLSTransport, guard: c.Guard, probation: newProbation()}}
-	p.idle.limit = min(idleLimit(resources.Memory(), resources.OpenFiles()), cmp.Or(c.MaxIdle, maxIdle))
+	memory := resources.Memory()
+	p.windows = newWindowBudget(memory)
+	p.idle.limit = min(idleLimit(memory, resources.OpenFiles()), cmp.Or(c.MaxIdle, maxIdle))
 	p.life, p.stop = context.WithCancel(context.Background())
 	return p
 }
@@ -122,6 +127,7 @@ func (p *Pool) Open(via Via, req *http.Request) *Exchange {
 	slot := p.slots.occupy(req.Context(), via.Proxy, via.Lease.Proxy.MaxConnections, via.SlotWait)
 	x := newExchange(p, via, req)
 	x.slot = slot
+	x.window.budget = p.windows
 	x.pulse = p.pulseOf(via.Proxy)
 	x.conn = p.connFor(x)
 	x.conn.begin(x)

@@ -62,6 +62,7 @@ func BenchmarkGateway(b *testing.B) {
 		})
 	}
 	b.Run("posts", func(b *testing.B) { benchmarkPosts(b, program) })
+	b.Run("downloads", func(b *testing.B) { benchmarkDownloads(b, program) })
 	b.Run("reuse", func(b *testing.B) { benchmarkReuse(b, program) })
 }
 
