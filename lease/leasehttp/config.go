@@ -36,11 +36,15 @@ type Config struct {
 	Wait time.Duration
 	// Retries is how often a request may be sent again, each time through another proxy. Defaults to 3; below zero never.
 	Retries int
-	// Timeout limits the time from the lease to the header of the response, and each read of the body. Defaults to 30 seconds.
+	// Timeout limits the time from the lease to the header of the response, and each read of the body. Defaults to 30 seconds,
+	// also if [http.Client.Timeout] is longer.
 	Timeout time.Duration
 	// Buffer is how many bytes of a body are read before the caller gets the response. The classifier sees them, and a response
 	// that breaks off within them is retried. The lease of a shorter body ends before the caller reads it. Defaults to 1 MiB; a
 	// negative value buffers nothing, for endless streams. An event stream (text/event-stream) is never buffered.
+	//
+	// If neither Buffer nor Classify is set, these responses with status 2xx are not buffered either: one that is no text and declares
+	// more than 1 MiB, and NDJSON, audio or video without a length.
 	Buffer int
 	// Classify judges each attempt. Defaults to the verdicts of empty [Signs], except that a refusal is reported only with
 	// evidence: see [Transport].
@@ -135,7 +139,8 @@ func (c Config) routing() route.Config {
 	r := route.Config{
 		Store: c.Store, TTL: c.TTL, Retries: c.Retries, DialTimeout: c.Timeout, Timeout: c.Timeout, Buffer: c.Buffer,
 		TLSTransport: c.TLSTransport, Library: true,
-		Base: c.Base, ProxyTLS: c.Base.Clone().TLSClientConfig, Reuse: route.Reuse(c.Reuse), Export: exportError, Logger: c.Logger,
+		TimeoutRemedy: "if the site is that slow, raise leasehttp.Config.Timeout (Transport.Timeout in proxyclient.Config)",
+		Base:          c.Base, ProxyTLS: c.Base.Clone().TLSClientConfig, Reuse: route.Reuse(c.Reuse), Export: exportError, Logger: c.Logger,
 	}
 	if c.Classify != nil {
 		r.Classify = func(resp *http.Response, body []byte, err error) route.Verdict {

@@ -60,6 +60,9 @@ func (e *Error) Unwrap() error { return e.Err }
 // Timeout reports whether the error is a timeout, as in [net.Error].
 func (e *Error) Timeout() bool { return route.TimedOut(e.Err) }
 
+// Temporary is like Timeout. It makes the error a [net.Error].
+func (e *Error) Temporary() bool { return e.Timeout() }
+
 func exportError(e *route.Error) error {
 	return &Error{By: Party(e.By), Doing: e.Doing, Proxy: e.Proxy, Target: e.Target, Attempts: e.Attempts, Status: e.Status, Err: e.Err}
 }

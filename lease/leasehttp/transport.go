@@ -70,9 +70,12 @@ func New(c Config) (*Transport, error) {
 		return nil, err
 	}
 	patient := c.Wait == 0
+	streamDownloads := c.Buffer == 0 && c.Classify == nil
 	c = c.withDefaults()
+	routing := c.routing()
+	routing.StreamDownloads = streamDownloads
 	m := newMonitor(c)
-	return &Transport{cfg: c, router: route.New(m.connect(c.routing())), monitor: m, patient: patient}, nil
+	return &Transport{cfg: c, router: route.New(m.connect(routing)), monitor: m, patient: patient}, nil
 }
 
 // RoundTrip implements [http.RoundTripper].
@@ -84,6 +87,7 @@ func (t *Transport) RoundTrip(r *http.Request) (resp *http.Response, err error) 
 		return nil, &Error{By: Client, Doing: "looking at the request", Err: errors.New("its URL is not an absolute one of http or https")}
 	}
 	request := route.Request{Selector: t.cfg.selectorOf(r), Session: t.cfg.sessionOf(r), Target: t.cfg.Target(r), Wait: t.cfg.Wait, Patient: t.patient}
+	r = withoutEmptyBody(r)
 	way, _ := t.router.Begin(request) // fails only for a gateway
 	r, record := t.monitor.begin(way, r, request.Session)
 	returned := t.underWay.add(way, record)

@@ -127,6 +127,9 @@ func (x *transfer) noteIgnored(e *Error, result classify.Result) {
 // headSize returns how many bytes of the body are read before the response is classified.
 func (x *transfer) headSize() int {
 	size := x.sender.cfg.Buffer
+	if x.sender.cfg.StreamDownloads && isDownload(x.resp, size) {
+		return 0
+	}
 	if x.redactor().Searches(x.resp) {
 		size = max(size, blockpage.PeekSize)
 	}
