@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"sync/atomic"
 
 	"github.com/proxyfleet/fleet/command/internal/cli"
 	"github.com/proxyfleet/fleet/command/internal/serving"
@@ -23,6 +24,7 @@ type gatewayServer struct {
 	config   gateway.Config // the caller adds the store
 	tls      bool
 	closeLog func()
+	running  atomic.Pointer[gateway.Gateway]
 }
 
 // listenGateway binds the addresses of the gateway. It returns nil if the flags name none.
@@ -98,6 +100,7 @@ func (s *gatewayServer) run(ctx context.Context) error {
 		return errors.Join(err, s.close())
 	}
 	defer s.closeLog()
+	s.running.Store(g)
 	return g.Run(ctx)
 }
 

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/spf13/pflag"
 
@@ -83,12 +84,11 @@ func (f *inspectFlags) configure(c *gateway.Config, defaultCA func() (tls.Certif
 	if len(f.hosts) == 0 {
 		return nil
 	}
-	if f.certFile == "" {
-		c.CA, err = defaultCA()
-	} else {
-		c.CA, err = authority.Load(f.certFile, f.keyFile)
+	c.RenewCA = defaultCA
+	if f.certFile != "" {
+		c.RenewCA = func() (tls.Certificate, error) { return authority.Load(f.certFile, f.keyFile) }
 	}
-	if err != nil {
+	if c.CA, err = c.RenewCA(); err != nil {
 		return fmt.Errorf("%sinspect: %w", f.dashes, err)
 	}
 	return nil
@@ -104,8 +104,24 @@ func (s *gatewayServer) prober() health.Prober {
 
 // ca returns the certificate that the clients of a server, which may be nil, must trust. It is empty without inspection.
 func (s *gatewayServer) ca() string {
+	return authority.PEM(s.currentCA().Certificate...)
+}
+
+// currentCA returns the CA of a server, which may be nil.
+func (s *gatewayServer) currentCA() tls.Certificate {
 	if s == nil {
-		return ""
+		return tls.Certificate{}
 	}
-	return authority.PEM(s.config.CA.Certificate...)
+	if g := s.running.Load(); g != nil {
+		return g.CA()
+	}
+	return s.config.CA
+}
+
+// warnings returns a sentence if the CA of a server, which may be nil, has expired.
+func (s *gatewayServer) warnings() []string {
+	if ca := s.currentCA().Leaf; ca != nil && time.Now().After(ca.NotAfter) {
+		return []string{"The CA of the gateway has expired: replace its certificate and key."}
+	}
+	return nil
 }

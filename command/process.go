@@ -146,7 +146,7 @@ func constructors(types map[string]ProviderType) map[string]provider.Constructor
 func (p *process) apiConfig() discovery.Config {
 	return discovery.Config{
 		MaxRequests:    p.apiServer.MaxRequests(),
-		CA:             p.gateway.ca(),
+		CurrentCA:      p.gateway.ca,
 		Ending:         p.ending,
 		Tokens:         p.access.tokens,
 		Clients:        p.access.apiClients(),
@@ -159,9 +159,9 @@ func (p *process) apiConfig() discovery.Config {
 	}
 }
 
-// warnings returns a sentence for each file of the process whose latest edit is refused.
+// warnings returns a sentence for each file of the process whose latest edit is refused, and for an expired CA.
 func (p *process) warnings() []string {
-	warnings := p.access.warnings()
+	warnings := append(p.gateway.warnings(), p.access.warnings()...)
 	if p.apiServer != nil && p.apiServer.CertificateErr() != nil {
 		warnings = append(warnings, "The latest edit of the TLS certificate is not applied; the log of the server has the reason.")
 	}

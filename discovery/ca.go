@@ -7,9 +7,13 @@ import (
 )
 
 func (a *api) getCA(w http.ResponseWriter, _ *http.Request) error {
-	if a.CA == "" {
+	ca := a.CA
+	if a.CurrentCA != nil {
+		ca = a.CurrentCA()
+	}
+	if ca == "" {
 		return NotOffered("this server has no CA, because it inspects no host: start it with --gateway-inspect PATTERN")
 	}
-	writeJSON(w, http.StatusOK, wire.CA{Certificate: a.CA})
+	writeJSON(w, http.StatusOK, wire.CA{Certificate: ca})
 	return nil
 }

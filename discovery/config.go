@@ -49,6 +49,8 @@ type Config struct {
 	// CA is the PEM certificate, without its key, that clients of an inspecting gateway must trust. Defaults to none: /v1/ca then
 	// answers 501.
 	CA string
+	// CurrentCA replaces CA for a gateway that renews its own. It is called concurrently. Defaults to none.
+	CurrentCA func() string
 	// Providers returns the last check of each provider. Defaults to none: /v1/providers then answers 501.
 	Providers func() []monitor.Result
 	// Pools returns all pools. Defaults to none: /v1/pools then answers 501.

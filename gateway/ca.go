@@ -19,3 +19,11 @@ func LoadOrCreateCA(path string) (tls.Certificate, error) {
 
 // CertificatePEM returns the certificate of a CA without its key. Clients of an inspecting gateway must trust it.
 func CertificatePEM(ca tls.Certificate) []byte { return []byte(authority.PEM(ca.Certificate...)) }
+
+// CA returns the CA that the gateway signs with: [Config.CA], until [Config.RenewCA] has replaced it.
+func (g *Gateway) CA() tls.Certificate {
+	if a := g.inspector.authority.Load(); a != nil {
+		return a.CA()
+	}
+	return g.cfg.CA
+}

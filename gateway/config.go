@@ -96,6 +96,10 @@ type Config struct {
 	OnMetadata func(host string)
 	// CA signs the certificates of inspected hosts. Clients must trust it. Required with Inspect.
 	CA tls.Certificate
+	// RenewCA returns the CA that takes over when the present one expires, such as the present content of its files. One goroutine calls
+	// it repeatedly, from up to 30 days before the expiry until the CA is replaced. An error or an invalid CA is logged, and changes
+	// nothing. Defaults to keeping CA.
+	RenewCA func() (tls.Certificate, error)
 	// SiteRoots verify the sites of inspected requests, and of plain ones with https URLs. Defaults to the roots of the system.
 	SiteRoots *x509.CertPool
 	// Reuse says which connections to proxies serve several plain or inspected requests. Defaults as [leasehttp.Reuse] says.
@@ -188,7 +192,7 @@ func (c Config) routing() route.Config {
 				return c.DialContext(ctx, network, address)
 			},
 			TLSClientConfig:        &tls.Config{RootCAs: c.SiteRoots, CipherSuites: siteCiphers(), Renegotiation: tls.RenegotiateFreelyAsClient},
-			HTTP2:                  &http.HTTP2Config{MaxReceiveBufferPerStream: downloadWindow, MaxReadFrameSize: maxFrame},
+			HTTP2:                  &http.HTTP2Config{MaxReadFrameSize: maxFrame}, // package upstream sets the windows
 			TLSHandshakeTimeout:    dialTimeout,
 			ForceAttemptHTTP2:      true,
 			DisableCompression:     true,

@@ -19,6 +19,8 @@ const (
 	readSize = 512
 	// closeTimeout is how long a refused client may continue to send.
 	closeTimeout = 500 * time.Millisecond
+	// lingerTime is how long a client may continue an upload that the site has answered, and lingerPause how long it may pause.
+	lingerTime, lingerPause = 30 * time.Second, 5 * time.Second
 	// watchDelay is how long a tunnel may take to open before the gateway watches whether its client has left.
 	watchDelay = time.Second
 )
@@ -81,6 +83,7 @@ type client struct {
 	gateway   *Gateway
 	unwatch   func() bool // after it, the end of the gateway does not close the connection
 	vacated   atomic.Bool // it has given up its slot
+	uploading atomic.Bool // it may still be sending a request that has had its response
 	idleness
 
 	caught *forward.Caught // set if it sends plain requests as to a site
@@ -108,7 +111,22 @@ func (c *client) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
+// discardUpload lets a client finish its request. Many read the response only after that.
+func (c *client) discardUpload() {
+	_ = c.CloseWrite()
+	buffer := make([]byte, 16<<10)
+	for end := time.Now().Add(lingerTime); time.Now().Before(end); {
+		_ = c.SetReadDeadline(time.Now().Add(lingerPause))
+		if _, err := c.Conn.Read(buffer); err != nil {
+			return
+		}
+	}
+}
+
 func (c *client) Close() error {
+	if c.uploading.Swap(false) {
+		c.discardUpload()
+	}
 	c.mu.Lock()
 	first := !c.closed
 	c.closed = true

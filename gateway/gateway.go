@@ -104,6 +104,8 @@ func (g *Gateway) Run(ctx context.Context) error {
 	running.Go(func() { _ = forward.Serve(g.http1, g.handoff) })
 	routing, stopRouting := context.WithCancel(context.WithoutCancel(ctx))
 	running.Go(func() { g.router.Run(routing) })
+	ca := renewal{current: &g.inspector.authority, load: g.cfg.RenewCA, log: g.cfg.Logger}
+	running.Go(func() { ca.run(ctx) })
 	failures := make([]error, len(g.cfg.Ports))
 	for i, p := range g.cfg.Ports {
 		accepting.Go(func() {

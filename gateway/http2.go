@@ -2,8 +2,10 @@ package gateway
 
 import (
 	"context"
+	"crypto/tls"
 	"net"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -12,19 +14,32 @@ import (
 
 // The limits of HTTP/2. A window is how many bytes the gateway takes before their receiver reads them.
 const (
-	maxStreams     = 100 // requests in progress on one connection of a client
-	maxFrame       = 16 << 10
-	uploadWindow   = 64 << 10
-	downloadWindow = 256 << 10
+	maxStreams   = 100 // requests in progress on one connection of a client
+	maxFrame     = 16 << 10
+	uploadWindow = 64 << 10
+	uploadBuffer = maxStreams * uploadWindow // of a connection
+
+	// maxJavaStreams replaces maxStreams for Java, whose HttpClient fails a request beyond the limit. Other clients wait or connect
+	// again, and so never exceed uploadBuffer.
+	maxJavaStreams = 1024
 )
+
+// streamLimit returns how many requests a client may have in progress on one connection.
+func streamLimit(hello *tls.ClientHelloInfo) int {
+	const statusRequestV2 = 17 // among the common libraries, only Java's sends this extension
+	if slices.Contains(hello.Extensions, statusRequestV2) {
+		return maxJavaStreams
+	}
+	return maxStreams
+}
 
 // serveStreams serves an inspected client that has chosen HTTP/2, in the background. Each has a server of its own, because net/http
 // can send GOAWAY only to all clients of a server.
 func (g *Gateway) serveStreams(c *client) {
 	s := g.newServer(g.serveHTTP2)
 	s.Protocols, s.HTTP2 = new(http.Protocols), &http.HTTP2Config{
-		MaxConcurrentStreams: maxStreams, MaxReadFrameSize: maxFrame, MaxReceiveBufferPerStream: uploadWindow,
-		MaxReceiveBufferPerConnection: maxStreams * uploadWindow, // streams that wait must not block the upload of another
+		MaxConcurrentStreams: c.inspected.streams, MaxReadFrameSize: maxFrame, MaxReceiveBufferPerStream: uploadWindow,
+		MaxReceiveBufferPerConnection: uploadBuffer,
 	}
 	s.Protocols.SetUnencryptedHTTP2(true)
 	var wanted context.Context
@@ -58,14 +73,23 @@ func (*single) Addr() net.Addr { return &net.TCPAddr{} }
 
 func (g *Gateway) serveHTTP2(w http.ResponseWriter, r *http.Request) {
 	in := clientOf(r).inspected
+	s := stream{w, http.NewResponseController(w)}
+	if r.ContentLength != 0 {
+		release, err := in.uploads.reserve(r)
+		if err != nil {
+			g.refuseRequest(s, r, in.user.rejected(err, in.site().String(), false))
+			return
+		}
+		defer release()
+	}
 	slot := g.streamSlot(r.Context(), in)
 	if slot == nil {
 		return
 	}
 	defer func() { <-slot }()
-	s := stream{w, http.NewResponseController(w)}
 	if r.ContentLength != 0 {
-		forward.LimitBody(w, r)
+		stop := forward.LimitBody(w, r)
+		defer stop()
 	}
 	if err := g.serveInspected(s, r, in); err != nil {
 		g.refuseRequest(s, r, err)

@@ -10,6 +10,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/network/authority"
@@ -26,8 +27,8 @@ const helloTimeout = 2 * time.Second
 type inspector struct {
 	hosts      destination.Hosts
 	excepted   destination.Hosts
-	singledOut destination.Hosts // those that are named beside *
-	authority  *authority.Authority
+	singledOut destination.Hosts                   // those that are named beside *
+	authority  atomic.Pointer[authority.Authority] // nil without hosts
 	exempt     exemptions
 	secure     recent.Map[pairing, bool] // the ports other than 443 on which a client has begun TLS; see portOf
 	buffers    sync.Pool                 // of corks
@@ -49,7 +50,9 @@ func newInspector(c Config) (_ *inspector, err error) {
 		in.singledOut = maps.Clone(in.hosts)
 		delete(in.singledOut, "*")
 	}
-	if in.authority, problem = authority.New(c.CA); problem != nil {
+	first, problem := authority.New(c.CA)
+	in.authority.Store(first)
+	if problem != nil {
 		err = errors.Join(err, fmt.Errorf("gateway: Inspect needs a CA: %w", problem))
 	}
 	return in, err
@@ -89,7 +92,7 @@ func (g *Gateway) decrypt(c *client, u user, to address, opened time.Time) {
 			if err != nil {
 				return nil, err
 			}
-			return g.inspector.configFor(in), nil
+			return configFor(in), nil
 		},
 	})
 	_ = c.SetDeadline(time.Now().Add(headTimeout))
@@ -122,9 +125,9 @@ func (g *Gateway) decrypt(c *client, u user, to address, opened time.Time) {
 
 // configFor returns the settings of TLS towards an inspected client. The gateway asks for a certificate only to learn whether the client
 // has one. It does not ask a browser, which would ask its user.
-func (in *inspector) configFor(of *inspection) *tls.Config {
+func configFor(of *inspection) *tls.Config {
 	config := &tls.Config{
-		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return in.authority.Certificate(of.name) },
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return of.authority.Certificate(of.name) },
 		NextProtos:     []string{"h2", "http/1.1"},
 
 		CurvePreferences:            []tls.CurveID{tls.X25519, tls.CurveP256, tls.CurveP384}, // ML-KEM would double the cost
@@ -144,6 +147,8 @@ func (g *Gateway) admit(c *client, hello *tls.ClientHelloInfo, u user, to addres
 		g.inspector.secure.Set(portOf(u, to), true, exemptTime, func(bool) bool { return true })
 	}
 	in := &inspection{user: u, exemptions: &g.inspector.exempt, browser: fromBrowser(hello), choice: len(hello.SupportedProtos) > 1, ownSlot: make(chan struct{}, 1)}
+	in.streams = streamLimit(hello)
+	in.authority = g.inspector.authority.Load()
 	in.pairing = pairing{client: u.name(), address: u.address, program: fingerprint(hello), to: to, name: destination.Canonical(to.host)}
 	if destination.IsName(hello.ServerName) {
 		in.name = destination.Canonical(hello.ServerName)

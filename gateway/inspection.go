@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/proxyfleet/fleet/internal/network/authority"
 	"github.com/proxyfleet/fleet/internal/network/destination"
 	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/internal/request/route"
@@ -25,10 +26,13 @@ type inspection struct {
 	choice     bool // the ClientHello offers several protocols
 	certified  bool // the client has presented a certificate
 	http2      bool
+	streams    int // its limit in HTTP/2
 	cork       *cork
+	authority  *authority.Authority
 
-	begun   atomic.Bool   // a request has come
-	failed  atomic.Bool   // so the client should connect again
+	begun   atomic.Bool // a request has come
+	failed  atomic.Bool // so the client should connect again
+	uploads uploadRoom
 	ownSlot chan struct{} // full while a stream of HTTP/2 uses the slot of the client
 }
 
@@ -134,12 +138,22 @@ func (in *inspection) asksForProtocol(ctx context.Context) bool {
 // certificate too, before it connects again and accepts it.
 func (in *inspection) noteRejection() {
 	switch {
+	case !in.browser && in.authority.Expired():
+		in.exempt(unfit, ObstacleProtocol, expiredCA)
 	case !in.browser:
 		in.exempt(unfit, ObstacleCA, "")
 	case !in.tell(ObstacleHangUp, ""):
 		in.exemptions.log.Log(context.Background(), in.exemptions.level(), "a browser has rejected the CA",
-			"client", in.client, "host", in.site().String(), "reason", rejectedCA)
+			"client", in.client, "host", in.site().String(), "reason", in.whyRejected())
 	}
+}
+
+// whyRejected returns the likely reason why the client does not accept the certificate.
+func (in *inspection) whyRejected() string {
+	if in.authority.Expired() {
+		return expiredCA
+	}
+	return rejectedCA
 }
 
 // noteHangUp records that the client has closed the connection unused. It may have opened several and needed one, so those that
@@ -150,7 +164,7 @@ func (in *inspection) noteHangUp(ctx context.Context) {
 		return
 	}
 	if e.add(in.pairing, doubted) && !in.tell(ObstacleHangUp, "") && !in.asksForProtocol(ctx) {
-		in.warn(rejectedCA)
+		in.warn(in.whyRejected())
 	}
 }
 

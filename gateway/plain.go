@@ -59,6 +59,9 @@ func (g *Gateway) send(w http.ResponseWriter, req *http.Request, u user, to addr
 	}
 	defer g.end(&v)
 	g.plain.ServeHTTP(w, req.WithContext(context.WithValue(ctx, visitKey{}, &v)))
+	if req.ProtoMajor == 1 && req.ContentLength != 0 && w.Header().Get("Connection") == "close" {
+		clientOf(req).uploading.Store(true)
+	}
 	return nil
 }
 

@@ -59,6 +59,12 @@ func New(ca tls.Certificate) (_ *Authority, err error) {
 	return a, nil
 }
 
+// CA returns the CA, with its Leaf.
+func (a *Authority) CA() tls.Certificate { return a.ca }
+
+// Expired reports whether the CA has expired. It still signs, for the clients that do not check that.
+func (a *Authority) Expired() bool { return time.Now().After(a.ca.Leaf.NotAfter) }
+
 // Certificate returns a certificate for a host name or an IP address.
 func (a *Authority) Certificate(host string) (*tls.Certificate, error) {
 	a.mu.Lock()

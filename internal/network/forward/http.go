@@ -52,24 +52,38 @@ func (p *bufferPool) Get() []byte {
 func (p *bufferPool) Put(b []byte) { p.pool.Put((*buffer)(b)) }
 
 // LimitBody applies the idle limit to a request body. The server offers only a limit for the whole body, and keeps reading after an
-// early response.
-func LimitBody(w http.ResponseWriter, r *http.Request) {
+// early response. A handler of HTTP/2 must call stop before it returns: a read may end later, when w panics if it is used.
+func LimitBody(w http.ResponseWriter, r *http.Request) (stop func()) {
 	if r.Body == http.NoBody {
-		return
+		return func() {}
 	}
-	b := timedBody{r.Body, http.NewResponseController(w)}
+	b := &timedBody{ReadCloser: r.Body, conn: http.NewResponseController(w)}
 	b.extend()
 	r.Body = b
+	return b.stop
 }
 
 type timedBody struct {
 	io.ReadCloser
-	conn *http.ResponseController
+	mu   sync.Mutex
+	conn *http.ResponseController // nil after stop
 }
 
-func (b timedBody) extend() { _ = b.conn.SetReadDeadline(time.Now().Add(IdleTimeout)) }
+func (b *timedBody) extend() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.conn != nil {
+		_ = b.conn.SetReadDeadline(time.Now().Add(IdleTimeout))
+	}
+}
 
-func (b timedBody) Read(p []byte) (int, error) {
+func (b *timedBody) stop() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.conn = nil
+}
+
+func (b *timedBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
 	if err == nil { // at the end the server has taken the limit off: it only waits for the client to go
 		b.extend()

@@ -38,7 +38,8 @@ func (w *responseWriter) WriteHeader(status int) {
 			w.Header()[name] = nil
 		}
 	}
-	if w.uploading.Load() { // to keep the connection, the server would wait for the body before it answers
+	// To keep a connection of HTTP/1, the server would wait for the body before it answers. In HTTP/2 it ends only the stream.
+	if w.uploading.Load() && w.request.ProtoMajor == 1 {
 		w.Header().Set("Connection", "close")
 	}
 	w.ResponseWriter.WriteHeader(status)

@@ -26,6 +26,7 @@ func TestClients(t *testing.T) {
 	for name, test := range map[string]func(*user){
 		"wget":       testWget,
 		"java":       testJava,
+		"java burst": testJavaBurst,
 		"php":        func(u *user) { u.crawlLimited(testenv.Installed(u, "php", "php-cli"), u.testdata("pages.php")) },
 		"perl":       func(u *user) { u.crawlLimited(testenv.Installed(u, "perl", "perl"), u.testdata("pages.pl")) },
 		"direct":     testDirectHosts,
@@ -76,6 +77,15 @@ func testJava(u *user) {
 	u.env = append(u.env, "REQUESTS_CA_BUNDLE=", "TMPDIR="+temp,
 		`JAVA_TOOL_OPTIONS=-XX:TieredStopAtLevel=1 -Djavax.net.ssl.trustStore="`+store+`" -Djavax.net.ssl.trustStorePassword=changeit -Dhttp.nonProxyHosts=*`)
 	u.crawlLimited("java", u.testdata("Pages.java"))
+}
+
+// HttpClient fails the requests beyond a connection's limit of streams.
+func testJavaBurst(u *user) {
+	testenv.Installed(u, "javac", "default-jdk-headless")
+	output := u.finish(u.startWhenHealthy(nil, "java", "-XX:TieredStopAtLevel=1", u.testdata("Burst.java"), pages(1, 1)[0]), 0)
+	if strings.TrimSpace(output) != "1000" {
+		u.Errorf("got %q pages, want 1000", output)
+	}
 }
 
 // The local site answers with the address of its visitor, which is an exit if the request has used a proxy.
