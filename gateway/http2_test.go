@@ -25,7 +25,7 @@ func TestFewDownloadsGetLargeWindows(t *testing.T) {
 					}
 				}))
 				client := f.client(2, "")
-				client.Transport.(*http.Transport).HTTP2 = &http.HTTP2Config{MaxReceiveBufferPerStream: 256 << 10}
+				client.Transport.(*http.Transport).HTTP2 = &http.HTTP2Config{MaxReceiveBufferPerStream: 512 << 10}
 				for _, connections := range []string{"new", "reused"} {
 					large.Store(0)
 					var stalled []io.Reader

@@ -94,5 +94,5 @@ func (r *renewal) say(ctx context.Context, level slog.Level, message string, arg
 	}
 	r.said = line
 	r.saidAt = time.Now()
-	r.log.Log(ctx, level, message, args...)
+	r.log.Log(ctx, level, message, args...) //nolint:sloglint // all callers pass a constant
 }

@@ -16,8 +16,9 @@ import (
 const (
 	smallWindow = 256 << 10
 	largeWindow = 4 << 20
-	// widenAfter is how many bytes a client must read before its stream asks for a large window.
-	widenAfter = smallWindow / 2
+	// widenAfter is how many bytes must be read before a stream asks for a large window. It is more than a block-page matcher reads
+	// ahead of the client.
+	widenAfter = smallWindow * 3 / 2
 )
 
 var errBeyondWindow = errors.New("the site has sent more than its window of HTTP/2 allows: FLOW_CONTROL_ERROR")
