@@ -3,6 +3,7 @@ package gateway
 import (
 	"context"
 	"crypto/tls"
+	"io"
 	"net"
 	"net/http"
 	"slices"
@@ -75,12 +76,18 @@ func (g *Gateway) serveHTTP2(w http.ResponseWriter, r *http.Request) {
 	in := clientOf(r).inspected
 	s := stream{w, http.NewResponseController(w)}
 	if r.ContentLength != 0 {
-		release, err := in.uploads.reserve(r)
+		body, err := in.uploads.reserve(r)
 		if err != nil {
+			s.discardUpload(r.Body)
 			g.refuseRequest(s, r, in.user.rejected(err, in.site().String(), false))
 			return
 		}
-		defer release()
+		defer body.release()
+		defer func() {
+			if in.streams == maxJavaStreams && body.unfinished.Load() && !isGRPC(r) { // other clients may stop at the response
+				s.discardUpload(body)
+			}
+		}()
 	}
 	slot := g.streamSlot(r.Context(), in)
 	if slot == nil {
@@ -103,6 +110,12 @@ type stream struct {
 }
 
 func (s stream) Unwrap() http.ResponseWriter { return s.ResponseWriter }
+
+// discardUpload lets the client finish a request. Java's HttpClient waits for ever if the stream ends before that.
+func (s stream) discardUpload(body io.Reader) {
+	_ = s.control.SetReadDeadline(time.Now().Add(lingerTime))
+	_, _ = io.Copy(io.Discard, body)
+}
 
 func (s stream) Write(b []byte) (int, error) {
 	_ = s.control.SetWriteDeadline(time.Now().Add(forward.IdleTimeout))

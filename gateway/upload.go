@@ -4,6 +4,7 @@ import (
 	"io"
 	"net/http"
 	"sync"
+	"sync/atomic"
 )
 
 // uploadRoom divides the upload buffer of one connection of HTTP/2. If waiting requests could fill it, those that they wait for could
@@ -13,8 +14,8 @@ type uploadRoom struct {
 	reserved int64
 }
 
-// reserve sets aside what the body of a request can take of the buffer, until the body ends or release is called.
-func (u *uploadRoom) reserve(r *http.Request) (release func(), err error) {
+// reserve sets aside what the body of a request can take of the buffer, until the body ends or is released.
+func (u *uploadRoom) reserve(r *http.Request) (*reservedBody, error) {
 	size := r.ContentLength
 	if size < 0 || size > uploadWindow {
 		size = uploadWindow
@@ -23,9 +24,9 @@ func (u *uploadRoom) reserve(r *http.Request) (release func(), err error) {
 		return nil, &refusal{status: http.StatusServiceUnavailable, kind: "connection_limit_reached",
 			text: "this connection has too many concurrent uploads: send at most 100 at a time, or use HTTP/1.1"}
 	}
-	release = sync.OnceFunc(func() { u.add(-size) })
-	r.Body = reservedBody{r.Body, release}
-	return release, nil
+	body := &reservedBody{ReadCloser: r.Body, release: sync.OnceFunc(func() { u.add(-size) })}
+	r.Body = body
+	return body, nil
 }
 
 // add reports whether the bytes fit, and counts them if so.
@@ -41,11 +42,16 @@ func (u *uploadRoom) add(size int64) bool {
 
 type reservedBody struct {
 	io.ReadCloser
-	release func()
+	release    func()
+	unfinished atomic.Bool // reading has begun, and not ended
+	mu         sync.Mutex  // a read of the transport may outlast the response
 }
 
-func (b reservedBody) Read(p []byte) (int, error) {
+func (b *reservedBody) Read(p []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	n, err := b.ReadCloser.Read(p)
+	b.unfinished.Store(err == nil)
 	if err != nil {
 		b.release()
 	}
