@@ -113,7 +113,7 @@ func (s stream) Unwrap() http.ResponseWriter { return s.ResponseWriter }
 
 // discardUpload lets the client finish a request. Java's HttpClient waits for ever if the stream ends before that.
 func (s stream) discardUpload(body io.Reader) {
-	_ = s.control.SetReadDeadline(time.Now().Add(lingerTime))
+	_ = s.control.SetReadDeadline(time.Now().Add(forward.IdleTimeout))
 	_, _ = io.Copy(io.Discard, body)
 }
 
