@@ -54,9 +54,11 @@ func (s *chanceScout) hasFailed(share *limit.Chance, now time.Time) bool {
 	return stuck || share.Rise() > scoutAlarm || s.address.reported || now.Sub(s.seen) > maxHold
 }
 
-// mayScout reports whether an address is refused no more often than the others. Their share is what it must keep to.
+// mayScout reports whether an address is refused no more often than the others, whose share it must keep to. Where that is high, one page shows too
+// little, and a bad scout would pass for banned.
 func (c *chance) mayScout(at *address) bool {
-	return !at.reported && float64(at.answers.Refusals) <= c.expectedShare()*float64(at.answers.Attempts)+math.Sqrt(float64(at.answers.Attempts))/4
+	share, attempts, refusals := c.expectedShare(), float64(at.answers.Attempts), float64(at.answers.Refusals)
+	return !at.reported && refusals <= share*attempts+math.Sqrt(attempts)/4 && (share < 2.0/3 || attempts-refusals > 1)
 }
 
 // beginTestIfDue makes the address of a page the scout, if the slowdown is futile.
@@ -97,7 +99,7 @@ func (v *Visit) watchScout(a Answer, at *address, now time.Time) {
 		}
 	}
 	telling := v.byChance < 2 && !v.h.urls.get(v.url, now).broken || !v.mayBeBadURL(now) // at a limit, all requests may be old retries
-	if telling && (at.served > 0 || at.run == 0) { // the others show a limit that all addresses share, unless they are banned
+	if telling && (at == c.scout.address || at.served > 0 && c.explainsRun(at, v.Session)) { // the others show a limit that all addresses share, unless they are banned
 		v.watch(a, at, now)
 	}
 	switch {
