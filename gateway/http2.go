@@ -2,11 +2,9 @@ package gateway
 
 import (
 	"context"
-	"crypto/tls"
 	"io"
 	"net"
 	"net/http"
-	"slices"
 	"sync"
 	"time"
 
@@ -25,21 +23,22 @@ const (
 	maxJavaStreams = 1024
 )
 
-// streamLimit returns how many requests a client may have in progress on one connection.
-func streamLimit(hello *tls.ClientHelloInfo) int {
-	const statusRequestV2 = 17 // among the common libraries, only Java's sends this extension
-	if slices.Contains(hello.Extensions, statusRequestV2) {
-		return maxJavaStreams
-	}
-	return maxStreams
-}
-
 // serveStreams serves an inspected client that has chosen HTTP/2, in the background. Each has a server of its own, because net/http
 // can send GOAWAY only to all clients of a server.
 func (g *Gateway) serveStreams(c *client) {
+	java, err := c.isJava()
+	if err != nil {
+		_ = c.Close()
+		return
+	}
+	c.inspected.java = java
+	streams := maxStreams
+	if java {
+		streams = maxJavaStreams
+	}
 	s := g.newServer(g.serveHTTP2)
 	s.Protocols, s.HTTP2 = new(http.Protocols), &http.HTTP2Config{
-		MaxConcurrentStreams: c.inspected.streams, MaxReadFrameSize: maxFrame, MaxReceiveBufferPerStream: uploadWindow,
+		MaxConcurrentStreams: streams, MaxReadFrameSize: maxFrame, MaxReceiveBufferPerStream: uploadWindow,
 		MaxReceiveBufferPerConnection: uploadBuffer,
 	}
 	s.Protocols.SetUnencryptedHTTP2(true)
@@ -84,7 +83,7 @@ func (g *Gateway) serveHTTP2(w http.ResponseWriter, r *http.Request) {
 		}
 		defer body.release()
 		defer func() {
-			if in.streams == maxJavaStreams && body.unfinished.Load() && !isGRPC(r) { // other clients may stop at the response
+			if in.java && body.unfinished.Load() && !isGRPC(r) { // other clients may stop at the response
 				s.discardUpload(body)
 			}
 		}()

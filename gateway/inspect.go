@@ -147,7 +147,6 @@ func (g *Gateway) admit(c *client, hello *tls.ClientHelloInfo, u user, to addres
 		g.inspector.secure.Set(portOf(u, to), true, exemptTime, func(bool) bool { return true })
 	}
 	in := &inspection{user: u, exemptions: &g.inspector.exempt, browser: fromBrowser(hello), choice: len(hello.SupportedProtos) > 1, ownSlot: make(chan struct{}, 1)}
-	in.streams = streamLimit(hello)
 	in.authority = g.inspector.authority.Load()
 	in.pairing = pairing{client: u.name(), address: u.address, program: fingerprint(hello), to: to, name: destination.Canonical(to.host)}
 	if destination.IsName(hello.ServerName) {

@@ -26,7 +26,7 @@ type inspection struct {
 	choice     bool // the ClientHello offers several protocols
 	certified  bool // the client has presented a certificate
 	http2      bool
-	streams    int // its limit in HTTP/2
+	java       bool // it is Java's HttpClient, and speaks HTTP/2
 	cork       *cork
 	authority  *authority.Authority
 
