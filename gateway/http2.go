@@ -82,11 +82,9 @@ func (g *Gateway) serveHTTP2(w http.ResponseWriter, r *http.Request) {
 			return
 		}
 		defer body.release()
-		defer func() {
-			if in.java && body.unfinished.Load() && !isGRPC(r) { // other clients may stop at the response
-				s.discardUpload(body)
-			}
-		}()
+		if in.java { // other clients may stop at the response
+			defer s.discardUpload(body)
+		}
 	}
 	slot := g.streamSlot(r.Context(), in)
 	if slot == nil {

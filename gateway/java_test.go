@@ -2,9 +2,11 @@ package gateway_test
 
 import (
 	"io"
+	"net/http"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"golang.org/x/net/http2"
 )
@@ -51,4 +53,31 @@ func TestOnlyJavasHttpClientGetsMoreStreams(t *testing.T) {
 		f.equal("a browser", f.framedClient(headerTable(64<<10)).streams.Load(), 100)
 		f.equal("no settings", f.framedClient().streams.Load(), 100)
 	})
+}
+
+func TestJavaFinishesAnUploadThatIsAnsweredEarly(t *testing.T) {
+	for name, uploads := range map[string]uint32{"by the site": 1, "by the proxy": 1, "beyond the buffer": 101} {
+		t.Run(name, func(t *testing.T) {
+			inspectVirtually(t, func(f *inspecting) {
+				if name == "by the site" {
+					f.proxy("a", f.relayTo(status(http.StatusRequestEntityTooLarge)))
+				} else {
+					f.proxy("a", status(http.StatusBadGateway))
+				}
+				c := f.framedClient(headerTable(16 << 10))
+				for i := range uploads {
+					c.WriteHeaders(http2.HeadersFrameParam{StreamID: 2*i + 1, EndHeaders: true, BlockFragment: []byte("\x83\x87\x84\x01\x09shop.test")})
+					c.WriteData(2*i+1, false, []byte("first"))
+				}
+				advance(time.Minute)
+				f.equal("responses that end during the upload", c.ended.Load(), 0)
+				for i := range uploads {
+					c.WriteData(2*i+1, true, []byte("last"))
+				}
+				advance(time.Minute)
+				f.equal("responses", c.ended.Load(), uploads)
+				f.equal("resets", c.resets.Load(), 0)
+			})
+		})
+	}
 }

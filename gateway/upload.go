@@ -4,7 +4,6 @@ import (
 	"io"
 	"net/http"
 	"sync"
-	"sync/atomic"
 )
 
 // uploadRoom divides the upload buffer of one connection of HTTP/2. If waiting requests could fill it, those that they wait for could
@@ -24,7 +23,7 @@ func (u *uploadRoom) reserve(r *http.Request) (*reservedBody, error) {
 		return nil, &refusal{status: http.StatusServiceUnavailable, kind: "connection_limit_reached",
 			text: "this connection has too many concurrent uploads: send at most 100 at a time, or use HTTP/1.1"}
 	}
-	body := &reservedBody{ReadCloser: r.Body, release: sync.OnceFunc(func() { u.add(-size) })}
+	body := &reservedBody{ReadCloser: r.Body, release: sync.OnceFunc(func() { u.add(-size) }), reading: make(chan struct{}, 1)}
 	r.Body = body
 	return body, nil
 }
@@ -42,16 +41,14 @@ func (u *uploadRoom) add(size int64) bool {
 
 type reservedBody struct {
 	io.ReadCloser
-	release    func()
-	unfinished atomic.Bool // reading has begun, and not ended
-	mu         sync.Mutex  // a read of the transport may outlast the response
+	release func()
+	reading chan struct{} // full during a read, because one of the transport may outlast the response
 }
 
 func (b *reservedBody) Read(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
+	b.reading <- struct{}{}
+	defer func() { <-b.reading }()
 	n, err := b.ReadCloser.Read(p)
-	b.unfinished.Store(err == nil)
 	if err != nil {
 		b.release()
 	}
