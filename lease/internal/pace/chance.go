@@ -12,18 +12,14 @@ type chanceTest struct {
 	scout   *address // or nil
 	fetched int
 	passed  bool // the site refuses a share of the requests at any pace
-
-	failed *address // the scout of a test that has not passed, or nil
-	ended  time.Time
 }
 
 // concurrency returns how many requests the scout may have in flight.
 func (t *chanceTest) concurrency() int { return 1 + t.fetched/pauseFactor }
 
-// explains reports whether a refusal says nothing about the pace. A failed scout has spent its limit. After a test has passed, blame reports only
-// single bad addresses, until the share of refusals grows.
-func (t *chanceTest) explains(a *address, r Refusal, now time.Time) bool {
-	return (a == t.failed && now.Sub(t.ended) < shortWindow) || (t.passed && r.Confirmed && r.RetryAfter == 0 && r.Kind != Silent)
+// explains reports whether a refusal is that of a single bad address. Blame reports no others, until their share grows.
+func (t *chanceTest) explains(r Refusal) bool {
+	return t.passed && r.Confirmed && r.RetryAfter == 0 && r.Kind != Silent
 }
 
 // advanceChanceTest takes a page. It ends a test that blame has forgotten.
@@ -59,12 +55,9 @@ func (t *Table) SetChance(target string, passed bool, now time.Time) {
 	if s == nil {
 		return
 	}
-	scout := s.chance.scout
 	s.setChanceScout(nil, decision.Because("the test for chance is over"))
 	s.chance.passed = passed
 	if !passed {
-		s.chance.failed = scout
-		s.chance.ended = now
 		return
 	}
 	why := decision.Because("the site refuses as large a share of the requests at any pace")

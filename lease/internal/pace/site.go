@@ -439,7 +439,7 @@ func (s *site) slowDown(a *address, v Attempt, r Refusal, unrelated bool) {
 	s.noteRefused(a, v, r)
 	s.setBlock(a, &block{began: v.Now, next: a.learner, confirmed: r.Confirmed}, reasonOf(a, r))
 	s.refusalKinds.beginBlock(a, r.Kind, unrelated, v.Now)
-	known := s.chance.explains(a, r, v.Now) || s.classifyBlock(a, v)
+	known := s.chance.explains(r) || s.classifyBlock(a, v)
 	a.block.explained = a.block.unrelated || s.explains(a, v) || known
 	a.blocks++
 	if !a.block.explained && !r.Confirmed {
