@@ -35,7 +35,11 @@ func (p *pacedChance) note(interval time.Duration, refused, reported bool) {
 	}
 }
 
-func (p *pacedChance) isTooQuick() bool {
+// isTooQuick reports whether the evidence is enough. Where refusals have stayed frequent through the slowdowns, coincidences are frequent too.
+func (p *pacedChance) isTooQuick(frequent bool) bool {
+	if frequent {
+		return p.Rise() > chanceAlarm
+	}
 	quicker := max(slowPace.Seconds()/p.interval.Seconds(), 1)
 	return p.Rise() > min(limitAlarm*quicker, chanceAlarm)
 }
@@ -52,7 +56,7 @@ func (s *site) confirmIfTooQuick(interval time.Duration, cleared []*refusal) []R
 			p.note(r.interval, true, r.isReported())
 		}
 	}
-	if !p.isTooQuick() {
+	if !p.isTooQuick(s.chance.futility.GoesOn()) {
 		return nil
 	}
 	limited := slices.DeleteFunc(slices.Clone(s.since(s.confirmed, ofSite)), func(r *refusal) bool { return !r.isCleared() })
