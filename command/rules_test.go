@@ -41,7 +41,7 @@ func TestRulesAndPacesOfAList(t *testing.T) {
 func TestWrongRules(t *testing.T) {
 	for rule, want := range map[string]string{
 		"interval=1s": "NAME,FIELD", "b,rate=1,rate=2": "once", "b,interval=5": "interval:", "b,speed=1": "speed:", "b,rate=NaN": "rate:",
-		"b,pace=slow": "auto or fixed", "b,count=all": "requests or leases", "a,rate=1": "merge",
+		"b,pace=slow": "auto, fixed or none", "b,count=all": "requests or leases", "a,rate=1": "merge",
 	} {
 		if code, out := invoke(t, "run", "--rule", "a", "--rule", rule); code != cli.ExitUsage || !strings.Contains(out, want) {
 			t.Errorf("%s: exit code %d: %s", rule, code, out)

@@ -170,6 +170,11 @@ func (m *Memory) reportOnTarget(p *member, t *slot, r report, now time.Time) {
 		t.open.banSiblings()
 	case Failed, Unreachable:
 	}
+	m.applyRefusal(p, t, r, now)
+}
+
+// applyRefusal starts the cooldown that a refusal calls for, if any. p is nil if the proxy is gone.
+func (m *Memory) applyRefusal(p *member, t *slot, r report, now time.Time) {
 	if r.statesSpent() && r.Quota.Shared { // The quota of an API key holds no proxy back.
 		m.throttle.sharedQuotaSpent(p, t, r, now)
 		return

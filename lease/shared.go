@@ -25,7 +25,7 @@ func (m sharedStore) fill(slot *shared.Slot) {
 	slot.Blame = m
 	slot.Visit = m
 	slot.Server = m
-	slot.Status = m
+	slot.StatusStore = m
 	slot.Decisions.UseLogger(m.config.Logger)
 }
 

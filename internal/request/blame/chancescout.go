@@ -98,7 +98,8 @@ func (v *Visit) watchScout(a Answer, at *address, now time.Time) {
 			c.scout.pages++
 		}
 	}
-	telling := v.byChance < 2 && !v.h.urls.get(v.url, now).broken || !v.mayBeBadURL(now) // at a limit, all requests may be old retries
+	// At a limit, all requests may be old retries.
+	telling := v.byChance < 2 && !v.h.urls.get(v.url, now).broken || !v.mayBeBadURL(now)
 	if telling && (at == c.scout.address || at.served > 0 && c.explainsRun(at, v.Session)) { // the others show a limit that all addresses share, unless they are banned
 		v.watch(a, at, now)
 	}
