@@ -43,7 +43,8 @@ func lookAlikes() []lookAlike {
 		{"one-connection-per-address", habit{takes: report, step: atHeader, holdsTunnels: true}, []kind{plain, query, session, post}, 1, 6, 0},
 		{"one-connection-per-address-pooled", habit{takes: export, step: atHeader, fast: 6, holdsTunnels: true}, []kind{query, session, post}, 1, 7, 1},
 		{"quiet-stream", habit{takes: export, step: atBody, holdsTunnels: true}, []kind{plain, session, post}, 1, 6, 0},
-		{"proxy-that-queues", habit{takes: report, step: atHeader, again: http.StatusGone, queues: true}, []kind{plain, query}, 1, 6, 6},
+		// Such a proxy cannot be told from a frozen one, so any answer to the copy ends the wait, also the 410 of a one-time link.
+		{"proxy-that-queues", habit{takes: report, step: atHeader, queues: true}, []kind{plain, query}, 1, 6, 6},
 		{"slow-queries", habit{takes: 35 * time.Second, step: atHeader, capacity: 3}, gets, 3, 15, 0},
 		{"long-poll", habit{takes: 50 * time.Second, step: atHeader}, gets, 1, 12, 0},
 	}

@@ -50,7 +50,7 @@ func chanceCrawls() (all []named) {
 	vary("grows", quick, func(c *crawl) { c.answers = changing(atRandom(0.35, 403), 100, atRandom(0.7, 403)) })
 	vary("restart", quick, func(c *crawl) { c.restart = span{15, 30} })
 	vary("gateway", quick, func(c *crawl) { c.gateway = true })
-	vary("private", goal{ratio: 0.4, lost: 1}, func(c *crawl) {
+	vary("private", quick, func(c *crawl) {
 		c.hopeless = somePages(0.1, 1)
 		c.answers = firstOf(onPages(c.hopeless, refuse(403)), c.answers)
 	})

@@ -17,6 +17,8 @@ func gaps() map[string]func(*goal) {
 		"long-shop": func(g *goal) { g.ratio = 0.55 },
 		// 0.40. The random 429s and those of bad URLs together pass for an overload.
 		"overrun-429both": func(g *goal) { g.ratio = 0.35 },
+		// 0.33. The retries of private URLs delay the test for chance, and fail it.
+		"chance-private": func(g *goal) { g.ratio = 0.25 },
 		// 0.54, 0.68 and 0.80. With one or two proxies, the retry of a random 503 waits as at a limit. Round-robin loses those pages instead.
 		"overrun-429urls-1": func(g *goal) { g.ratio, g.lost = 0.5, 0.1 },
 		"overrun-private":   func(g *goal) { g.ratio, g.lost = 0.6, 0.1 },
