@@ -64,7 +64,8 @@ func (c *chance) mayScout(at *address) bool {
 // beginTestIfDue makes the address of a page the scout, if the slowdown is futile.
 func (v *Visit) beginTestIfDue(a Answer, at *address, now time.Time) {
 	c := &v.site.chance
-	if c.state != noChance || a.Fallback || !c.mayScout(at) || !c.isTestDue(now) {
+	leaves := v.Session && v.who.attempts <= v.begun // no session is steered, so one that lasts for a single page would leave the scout idle
+	if c.state != noChance || a.Fallback || leaves || !c.mayScout(at) || !c.isTestDue(now) {
 		return
 	}
 	if !v.h.config.Store.Scout(v.targetName, v.site.part, a.Lease) {
