@@ -132,7 +132,7 @@ func (z *zone) restAfterOutage() {
 	}
 }
 
-// outageLimit says that the pool waits because a zone fails. It is zero if none is closed.
+// outageLimit returns the limit that a failing zone puts on the pool. It is zero if no zone is closed.
 func (p *plan) outageLimit() note {
 	if i := slices.IndexFunc(p.stranded, func(m *member) bool { return m.Status.Phase == proxy.Failed }); i >= 0 {
 		return note{reasonTemplateFails, p.stranded[i].describe()}

@@ -11,7 +11,7 @@ import (
 // calmAttempts between two holds show that the second has a cause of its own.
 const calmAttempts = 256
 
-// banVerdict says whether a site bans single addresses. Each new piece of evidence selects the first row that holds:
+// banVerdict records whether a site bans single addresses. Each new piece of evidence selects the first row that holds:
 //
 //	evidence                                                  verdict        the refusal of an unproven address then
 //	only unproven addresses are refused, and most stay so;

@@ -19,7 +19,7 @@ const (
 	longRun, unlikelyRun = 24, 1e-4
 )
 
-// chanceState says whether a site refuses a large share of the requests at any pace, as a bot check does.
+// chanceState records whether a site refuses a large share of the requests at any pace, as a bot check does.
 //
 //	from        to          when
 //	noChance    chanceTest  a slowdown is futile
@@ -63,7 +63,7 @@ type earlyRefusal struct {
 	own limit.Sample
 }
 
-// loneness says whether a refusal is lone, as [limit.Futility] defines it, once its URL is served.
+// loneness records whether a refusal is lone, as [limit.Futility] defines it, once its URL is served.
 type loneness uint8
 
 const (

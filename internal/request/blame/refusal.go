@@ -66,7 +66,7 @@ const (
 	lastingRun // the run began long ago, and the site has served others since
 )
 
-// urlVerdict says whether the URL is the cause of a refusal.
+// urlVerdict records whether the URL is the cause of a refusal.
 type urlVerdict uint8
 
 const (
@@ -75,7 +75,7 @@ const (
 	urlCleared // this is final
 )
 
-// reportState says whether a refusal is blamed on its address.
+// reportState records whether a refusal is blamed on its address.
 type reportState uint8
 
 const (
@@ -84,7 +84,7 @@ const (
 	upheld
 )
 
-// waitState says whether a refusal is a 429 that earns its URL a wait.
+// waitState records whether a refusal is a 429 that earns its URL a wait.
 type waitState uint8
 
 const (

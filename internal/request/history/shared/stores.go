@@ -20,7 +20,7 @@ type BlameStore interface {
 	// Scout lets the address of a lease run at full speed, from the report of its page until SetChance. It reports whether it does. If not, the
 	// caller may ask again with its next page.
 	Scout(target, part, lease string) bool
-	// SetChance says whether a part refuses a share of the requests at any pace. If so, the store undoes its pace, and ends the cooldowns that the
+	// SetChance records whether a part refuses a share of the requests at any pace. If so, the store undoes its pace, and ends the cooldowns that the
 	// site has not asked for and no client has declared.
 	SetChance(target, part string, byChance bool)
 }
