@@ -154,11 +154,13 @@ bench-gateway: $(if $(PROGRAM),,build) ## Compare the gateway of PROGRAM (a new 
 		go test -trimpath -v -run '^$$' -bench 'Gateway/$(BENCH)' -benchtime 1x ./internal/tests/traffic # /tmp may be in memory
 
 # VARY adds to each request, as in VARY=cookie,query,token. With CI=true a missing package is an error.
+# Only a run with the defaults replaces the chart of the README.
 .PHONY: bench-yield
-bench-yield: ## Compare PROGRAM (a new one) with round-robin on real rate limiters, in RUNS (3) concurrent crawls of DURATION (5m).
+bench-yield: CHART ?= $(if $(PROGRAM)$(RUNS)$(DURATION)$(VARY),bin,docs/images)/benchmark.svg
+bench-yield: ## Compare PROGRAM (a new one) with four strategies on real rate limiters, in RUNS (3) concurrent crawls of DURATION (5m), and draw CHART.
 	@test "$$(go env GOOS)" = linux || { echo 'bench-yield needs Linux.' >&2; exit 1; }
 	PROGRAM=$(abspath $(PROGRAM)) CI=true CGO_ENABLED=0 go test -trimpath -v -timeout 0 -run '^$$' -bench Yield -benchtime 1x \
-		./internal/tests/traffic $(addprefix -runs=,$(RUNS)) $(addprefix -duration=,$(DURATION)) $(addprefix -vary=,$(VARY))
+		./internal/tests/traffic -chart=$(abspath $(CHART)) $(addprefix -runs=,$(RUNS)) $(addprefix -duration=,$(DURATION)) $(addprefix -vary=,$(VARY))
 
 .PHONY: generate
 generate: ## Generate the deep copies and CustomResourceDefinitions of the Kubernetes objects, and docs/reference.

@@ -2,6 +2,7 @@ package mocknet
 
 import (
 	"net/http"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -11,8 +12,11 @@ import (
 const firstBackoff, mostBackoff = 2 * time.Second, time.Minute
 
 // Backoff keeps all requests of a crawler from a host after a 429, as crawling frameworks do. The zero value is ready, and safe for
-// concurrent use. A nil Backoff never waits.
+// concurrent use.
 type Backoff struct {
+	// AlsoAfter has further statuses that count as a 429.
+	AlsoAfter []int
+
 	mu    sync.Mutex
 	hosts map[string]hostBackoff
 }
@@ -24,9 +28,6 @@ type hostBackoff struct {
 
 // Left returns for how long requests to a host must still wait.
 func (b *Backoff) Left(host string) time.Duration {
-	if b == nil {
-		return 0
-	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return max(time.Until(b.hosts[host].until), 0)
@@ -34,16 +35,14 @@ func (b *Backoff) Left(host string) time.Duration {
 
 // Note applies a response. The refusals of requests that were under way together count as one.
 func (b *Backoff) Note(host string, status int, retryAfter string) {
-	if b == nil {
-		return
-	}
+	refused := status == http.StatusTooManyRequests || slices.Contains(b.AlsoAfter, status)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	h := b.hosts[host]
 	switch {
 	case status == http.StatusOK:
 		h.step = 0
-	case status == http.StatusTooManyRequests && !time.Now().Before(h.until):
+	case refused && !time.Now().Before(h.until):
 		h.step = min(max(2*h.step, firstBackoff), mostBackoff)
 		wait := h.step
 		if asked, err := strconv.Atoi(retryAfter); err == nil {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
@@ -24,10 +25,11 @@ var (
 	yieldLength = flag.Duration("duration", 5*time.Minute, "length of each crawl of BenchmarkYield")
 	yieldRuns   = flag.Int("runs", 3, "number of crawls of which BenchmarkYield prints the median")
 	yieldVary   = flag.String("vary", "", "what the requests of BenchmarkYield carry: cookie, query or token (one for each worker), separated by commas")
+	yieldChart  = flag.String("chart", "", "SVG file into which BenchmarkYield draws its result")
 )
 
-// BenchmarkYield prints the table of the README: the same crawler with round-robin, with that and a backoff, with a dead list,
-// and under "proxyfleet run", on real rate limiters.
+// BenchmarkYield runs the same crawler with each strategy on real rate limiters. It prints the table of measurements.md, and draws the
+// chart of the README.
 // The crawls mostly wait, so all run concurrently, each with a site and proxies of its own.
 func BenchmarkYield(b *testing.B) {
 	vary := strings.Fields(strings.ReplaceAll(*yieldVary, ",", " "))
@@ -45,22 +47,42 @@ func BenchmarkYield(b *testing.B) {
 	for _, c := range all {
 		c.wait(b)
 	}
-	fmt.Println("\nPages, refusals and lost pages of each crawl:")
-	for _, row := range rows {
-		fmt.Printf("  %s: round-robin %v, with backoff %v, dead list %v, proxyfleet %v\n", row.name, row.roundRobin, row.backoff, row.deadList, row.fleet)
-	}
-	fmt.Printf("\nMedians of %d crawls of %v:\n\n", *yieldRuns, *yieldLength)
-	fmt.Println("| pages / refusals / lost pages | round-robin | with backoff after a 429 | dead list | proxyfleet |")
-	fmt.Println("|---|--:|--:|--:|--:|")
-	for _, row := range rows {
-		fmt.Printf("| %s | %s | %s | %s | %s |\n", row.name, medianCell(row.roundRobin), medianCell(row.backoff), medianCell(row.deadList), medianCell(row.fleet))
-	}
-	fmt.Println()
+	printYield(rows)
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(1e3*lag.Seconds(), "lag-ms")
 	if lag > 10*time.Millisecond {
-		b.Errorf("the machine was too busy for valid figures, with timers %v late on average: stop other work, or lower RUNS", lag)
+		b.Fatalf("the machine was too busy for valid figures, with timers %v late on average: stop other work, or lower RUNS", lag)
 	}
+	if *yieldChart != "" {
+		testenv.Check(b, os.MkdirAll(filepath.Dir(*yieldChart), 0o750))
+		testenv.Check(b, os.WriteFile(*yieldChart, []byte(drawYield(rows)), 0o600))
+		fmt.Println("The chart is in", *yieldChart)
+	}
+}
+
+func printYield(rows []yieldRow) {
+	fmt.Println("\nPages, refusals and lost pages of each crawl:")
+	for _, row := range rows {
+		fmt.Printf("  %s\n", row.name)
+		for _, s := range strategies() {
+			fmt.Printf("    %-18s %v\n", s, row.crawls[s])
+		}
+	}
+	fmt.Printf("\nMedians of %d crawls of %v:\n\n", *yieldRuns, *yieldLength)
+	fmt.Print("| pages / refusals / lost pages |")
+	for _, s := range strategies() {
+		fmt.Printf(" %s |", s)
+	}
+	fmt.Printf("\n|---|%s\n", strings.Repeat("--:|", len(strategies())))
+	for _, row := range rows {
+		fmt.Printf("| %s |", row.name)
+		for _, s := range strategies() {
+			m := row.medians(s)
+			fmt.Printf(" %s / %s / %s |", withCommas(m.pages), withCommas(m.refusals), withCommas(m.lost))
+		}
+		fmt.Println()
+	}
+	fmt.Println()
 }
 
 // TestYieldBenchmark checks that each crawl gets pages, and that its count agrees with the log of its site.
@@ -80,9 +102,24 @@ func TestYieldBenchmark(t *testing.T) {
 	}
 }
 
+// yieldRow has the crawls of one kind of site.
 type yieldRow struct {
-	name                                 string
-	roundRobin, backoff, deadList, fleet []*yieldCrawl
+	name   string
+	crawls map[strategy][]*yieldCrawl
+}
+
+type yieldCounts struct{ pages, refusals, lost int }
+
+// medians returns the median of each count by itself.
+func (r yieldRow) medians(s strategy) yieldCounts {
+	var pages, refusals, lost []int
+	for _, c := range r.crawls[s] {
+		pages = append(pages, c.pages)
+		refusals = append(refusals, c.refusals)
+		lost = append(lost, c.lost)
+	}
+	middle := func(counts []int) int { return slices.Sorted(slices.Values(counts))[len(counts)/2] }
+	return yieldCounts{middle(pages), middle(refusals), middle(lost)}
 }
 
 func startYield(t testing.TB, crawler yieldCrawler, runs int) (rows []yieldRow, all []*yieldCrawl) {
@@ -90,21 +127,16 @@ func startYield(t testing.TB, crawler yieldCrawler, runs int) (rows []yieldRow, 
 	program := world.Build(t)
 	for _, l := range servers {
 		crawler.Workers = l.workers
-		rotating := crawler
-		rotating.RoundRobin = true
-		backingOff := rotating
-		backingOff.Backoff = true
-		listing := crawler
-		listing.DeadList = true
-		row := yieldRow{name: l.name}
-		for range runs {
-			row.roundRobin = append(row.roundRobin, &yieldCrawl{crawler: rotating, site: startLimitedSite(t, l)})
-			row.backoff = append(row.backoff, &yieldCrawl{crawler: backingOff, site: startLimitedSite(t, l)})
-			row.deadList = append(row.deadList, &yieldCrawl{crawler: listing, site: startLimitedSite(t, l)})
-			row.fleet = append(row.fleet, &yieldCrawl{crawler: crawler, site: startLimitedSite(t, l)})
+		crawler.Delay = l.delay
+		row := yieldRow{name: l.name, crawls: map[strategy][]*yieldCrawl{}}
+		for _, s := range strategies() {
+			crawler.Strategy = s
+			for range runs {
+				row.crawls[s] = append(row.crawls[s], &yieldCrawl{crawler: crawler, site: startLimitedSite(t, l)})
+			}
+			all = append(all, row.crawls[s]...)
 		}
 		rows = append(rows, row)
-		all = slices.Concat(all, row.roundRobin, row.backoff, row.deadList, row.fleet)
 	}
 	for _, c := range all {
 		c.start(t, program)
@@ -134,11 +166,11 @@ func showProgress(ctx context.Context, all []*yieldCrawl, length time.Duration) 
 
 // yieldCrawl is one run of the crawler.
 type yieldCrawl struct {
-	crawler               yieldCrawler
-	site                  *limitedSite
-	process               *exec.Cmd
-	stdout, stderr        bytes.Buffer
-	pages, refusals, lost int
+	yieldCounts
+	crawler        yieldCrawler
+	site           *limitedSite
+	process        *exec.Cmd
+	stdout, stderr bytes.Buffer
 }
 
 func (c *yieldCrawl) String() string { return fmt.Sprintf("%d/%d/%d", c.pages, c.refusals, c.lost) }
@@ -149,7 +181,7 @@ func (c *yieldCrawl) start(t testing.TB, program world.Program) {
 	description, err := json.Marshal(c.crawler)
 	testenv.Check(t, err)
 	args := []string{self, "crawler", string(description)}
-	if c.crawler.usesFleet() {
+	if c.crawler.Strategy == withFleet {
 		args = slices.Insert(args, 0,
 			string(program), "run", "--proxies", "proxies.txt", "--proxies-probe-url", world.ProbeURL, "--gateway-site-ca-file", "ca.pem", "--")
 	}
@@ -171,21 +203,6 @@ func (c *yieldCrawl) wait(t testing.TB) {
 	_, err := fmt.Fscan(&c.stdout, &c.pages, &c.lost)
 	testenv.Check(t, err)
 	_, c.refusals = c.site.logged()
-}
-
-func medianCell(crawls []*yieldCrawl) string {
-	var pages, refusals, lost []int
-	for _, c := range crawls {
-		pages = append(pages, c.pages)
-		refusals = append(refusals, c.refusals)
-		lost = append(lost, c.lost)
-	}
-	var cells []string
-	for _, column := range [][]int{pages, refusals, lost} {
-		slices.Sort(column)
-		cells = append(cells, withCommas(column[len(column)/2]))
-	}
-	return strings.Join(cells, " / ")
 }
 
 func withCommas(n int) string {

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net/http"
 	"net/url"
 	"os"
@@ -16,8 +15,10 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/pause"
-	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
 )
+
+// With every strategy, the crawler tries a page so often, and pauses for so long after each failure.
+const yieldAttempts, yieldRetryPause = 4, 500 * time.Millisecond
 
 // yieldCrawler is an ordinary HTTP/1.1 crawler in a process of its own. It takes its CA from the environment.
 type yieldCrawler struct {
@@ -25,12 +26,10 @@ type yieldCrawler struct {
 	Length  time.Duration
 	// Pages ends the crawl early. Defaults to no limit.
 	Pages int64
-	// RoundRobin makes it rotate over proxies.txt.
-	RoundRobin bool
-	// Backoff makes all workers wait after a 429.
-	Backoff bool
-	// DeadList makes it choose from proxies.txt, and retry, as scrapy-rotating-proxies does.
-	DeadList bool
+	// Strategy is all that differs between the crawlers of one site.
+	Strategy strategy
+	// Delay is the time between the requests of one proxy under [withFixedDelay].
+	Delay time.Duration
 	// Vary has the words of the flag -vary.
 	Vary []string
 }
@@ -41,10 +40,11 @@ func runYieldCrawler(description string) error {
 	if err := json.Unmarshal([]byte(description), &c); err != nil {
 		return err
 	}
-	fetch, err := c.fetcher()
+	clients, err := c.clients()
 	if err != nil {
 		return err
 	}
+	send := c.Strategy.sender(clients, c.Delay)
 	ctx, cancel := context.WithTimeout(context.Background(), c.Length)
 	defer cancel()
 	var next, good, lost atomic.Int64
@@ -57,7 +57,7 @@ func runYieldCrawler(description string) error {
 					return
 				}
 				request := c.request(ctx, worker, page)
-				arrived := fetch(request)
+				arrived := fetchWithRetries(send, request)
 				if arrived {
 					good.Add(1)
 				} else if ctx.Err() == nil {
@@ -71,49 +71,20 @@ func runYieldCrawler(description string) error {
 	return err
 }
 
-// usesFleet reports whether it takes the proxy of its environment.
-func (c yieldCrawler) usesFleet() bool { return !c.RoundRobin && !c.DeadList }
-
-// fetcher returns a function that reports whether the page of a request has arrived, with retries.
-func (c yieldCrawler) fetcher() (func(*http.Request) bool, error) {
+// clients returns a client for each line of proxies.txt, or for the fleet one that takes the proxy of its environment.
+func (c yieldCrawler) clients() ([]*http.Client, error) {
+	if c.Strategy == withFleet {
+		return []*http.Client{c.client(http.ProxyFromEnvironment)}, nil
+	}
 	list, err := os.ReadFile("proxies.txt")
 	if err != nil {
 		return nil, err
 	}
-	proxies := strings.Fields(string(list))
-	if c.DeadList {
-		return c.deadListFetcher(proxies), nil
-	}
-	proxy := http.ProxyFromEnvironment
-	if c.RoundRobin {
-		var turn atomic.Int64
-		proxy = func(*http.Request) (*url.URL, error) { return url.Parse(proxies[int(turn.Add(1))%len(proxies)]) }
-	}
-	var backoff *mocknet.Backoff
-	if c.Backoff {
-		backoff = new(mocknet.Backoff)
-	}
-	client := c.client(proxy)
-	return func(r *http.Request) bool { return fetchWithRetries(client, r, backoff) }, nil
-}
-
-func (c yieldCrawler) deadListFetcher(proxies []string) func(*http.Request) bool {
 	var clients []*http.Client
-	for _, proxy := range proxies {
+	for proxy := range strings.FieldsSeq(string(list)) {
 		clients = append(clients, c.client(func(*http.Request) (*url.URL, error) { return url.Parse(proxy) }))
 	}
-	dead := mocknet.NewDeadList(len(proxies), rand.Float64)
-	return func(r *http.Request) bool {
-		for range mocknet.DeadListAttempts {
-			proxy := dead.Pick()
-			served, right := fetchOnce(clients[proxy], r, nil)
-			dead.Note(proxy, served)
-			if served {
-				return right
-			}
-		}
-		return false
-	}
+	return clients, nil
 }
 
 func (c yieldCrawler) client(proxy func(*http.Request) (*url.URL, error)) *http.Client {
@@ -136,26 +107,24 @@ func (c yieldCrawler) request(ctx context.Context, worker int, page int64) *http
 	return r
 }
 
-// fetchWithRetries reports whether the page of a request has arrived in four tries. backoff may be nil.
-func fetchWithRetries(client *http.Client, r *http.Request, backoff *mocknet.Backoff) bool {
-	for range 4 {
-		pause.For(r.Context(), backoff.Left(r.Host))
-		if served, right := fetchOnce(client, r, backoff); served {
+// fetchWithRetries reports whether the page of a request has arrived.
+func fetchWithRetries(send sender, r *http.Request) bool {
+	for range yieldAttempts {
+		if served, right := fetchOnce(send, r); served {
 			return right
 		}
-		pause.For(r.Context(), 500*time.Millisecond)
+		pause.For(r.Context(), yieldRetryPause)
 	}
 	return false
 }
 
 // fetchOnce reports whether a request has got a whole page with status 200, and whether that is the page of its URL.
-func fetchOnce(client *http.Client, r *http.Request, backoff *mocknet.Backoff) (served, right bool) {
-	response, err := client.Do(r)
+func fetchOnce(send sender, r *http.Request) (served, right bool) {
+	response, err := send(r)
 	if err != nil {
 		return false, false
 	}
 	defer response.Body.Close()
-	backoff.Note(r.Host, response.StatusCode, response.Header.Get("Retry-After"))
 	text, err := io.ReadAll(io.LimitReader(response.Body, 1<<20))
 	return err == nil && response.StatusCode == http.StatusOK, strings.HasPrefix(string(text), "page "+r.URL.RequestURI()+";")
 }

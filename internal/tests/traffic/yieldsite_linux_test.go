@@ -30,6 +30,7 @@ http {
   client_body_temp_path t; proxy_temp_path t; fastcgi_temp_path t; uwsgi_temp_path t; scgi_temp_path t;
   log_format status $status; access_log status.log status;
   limit_conn_zone $binary_remote_addr zone=address:1m;
+  split_clients $request_id $unlucky { 50%% 1; * 0; }
   upstream pages { server %s; keepalive 64; }
   server {
     listen %s ssl http2; ssl_certificate site.pem; ssl_certificate_key site.pem; ssl_protocols TLSv1.3;
@@ -71,6 +72,7 @@ DOSBlockingPeriod 10
 type limiter struct {
 	name             string
 	workers, proxies int
+	delay            time.Duration // the shortest between the requests of one address that the limit accepts, with a margin for jitter
 	start            func(*limitedSite)
 }
 
@@ -83,13 +85,15 @@ func limiters(t testing.TB) []limiter {
 	}
 	testenv.Installed(t, "node", "nodejs")
 	script := filepath.Join(npmInstall(t, "testdata/express"), "yield.js")
+	nginx := func(limit string) func(*limitedSite) { return func(s *limitedSite) { s.startNginx(limit) } }
 	return []limiter{
-		{"no limit", 8, 12, func(s *limitedSite) { s.startNginx("") }},
-		{"express-rate-limit, 30 requests a minute per IP", 6, 12, func(s *limitedSite) { s.startExpress(script) }},
-		{"Apache mod_evasive, 5 requests a second per IP", 16, 3, (*limitedSite).startApache},
-		{"no limit, but 9 of 12 IPs are banned after 500 pages", 8, 12, func(s *limitedSite) { s.startNginx(fmt.Sprintf(banWave, s.path("banned"))) }},
-		{"nginx, 1 concurrent request per IP", 6, 3, func(s *limitedSite) { s.startNginx("limit_conn address 1;") }},
-		{"no limit, but runs of 30 URLs always get 503", 8, 12, func(s *limitedSite) { s.startNginx(`if ($uri ~ "[13579][789].$") { return 503; }`) }},
+		{"no limit", 8, 12, 0, nginx("")},
+		{"express-rate-limit, 30 requests a minute per IP", 6, 12, 2005 * time.Millisecond, func(s *limitedSite) { s.startExpress(script) }},
+		{"Apache mod_evasive, 5 requests a second per IP", 16, 3, 210 * time.Millisecond, (*limitedSite).startApache},
+		{"nginx, 1 concurrent request per IP", 6, 3, serverTime + 20*time.Millisecond, nginx("limit_conn address 1;")},
+		{"no limit, but 9 of 12 IPs are banned after 500 pages", 8, 12, 0, func(s *limitedSite) { s.startNginx(fmt.Sprintf(banWave, s.path("banned"))) }},
+		{"no limit, but half of the requests get 403 by chance", 8, 12, 0, nginx("if ($unlucky) { return 403; }")},
+		{"no limit, but runs of 30 URLs always get 503", 8, 12, 0, nginx(`if ($uri ~ "[13579][789].$") { return 503; }`)},
 	}
 }
 
