@@ -157,7 +157,7 @@ bench-gateway: $(if $(PROGRAM),,build) ## Compare the gateway of PROGRAM (a new 
 # Only a run with the defaults replaces the chart of the README.
 .PHONY: bench-yield
 bench-yield: CHART ?= $(if $(PROGRAM)$(RUNS)$(DURATION)$(VARY),bin,docs/images)/benchmark.svg
-bench-yield: ## Compare PROGRAM (a new one) with four strategies on real rate limiters, in RUNS (3) concurrent crawls of DURATION (5m), and draw CHART.
+bench-yield: ## Compare PROGRAM (a new one) with four strategies on real rate limiters, in RUNS (3) runs of DURATION (5m), and draw CHART.
 	@test "$$(go env GOOS)" = linux || { echo 'bench-yield needs Linux.' >&2; exit 1; }
 	PROGRAM=$(abspath $(PROGRAM)) CI=true CGO_ENABLED=0 go test -trimpath -v -timeout 0 -run '^$$' -bench Yield -benchtime 1x \
 		./internal/tests/traffic -chart=$(abspath $(CHART)) $(addprefix -runs=,$(RUNS)) $(addprefix -duration=,$(DURATION)) $(addprefix -vary=,$(VARY))

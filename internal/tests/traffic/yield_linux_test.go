@@ -30,7 +30,6 @@ var (
 
 // BenchmarkYield runs the same crawler with each strategy on real rate limiters. It prints the table of measurements.md, and draws the
 // chart of the README.
-// The crawls mostly wait, so all run concurrently, each with a site and proxies of its own.
 func BenchmarkYield(b *testing.B) {
 	vary := strings.Fields(strings.ReplaceAll(*yieldVary, ",", " "))
 	for _, word := range vary {
@@ -41,22 +40,38 @@ func BenchmarkYield(b *testing.B) {
 	if *yieldRuns < 1 || *yieldLength <= 0 {
 		b.Fatal("-runs and -duration must be positive")
 	}
-	fmt.Println("Preparing the program, the sites and the proxies.")
-	rows, all := startYield(b, yieldCrawler{Length: *yieldLength, Vary: vary}, *yieldRuns)
-	lag := showProgress(b.Context(), all, *yieldLength)
-	for _, c := range all {
-		c.wait(b)
+	fmt.Println("Preparing the program and the sites.")
+	program, rows := world.Build(b), newYieldRows(b)
+	for run := range *yieldRuns {
+		valid := b.Run(fmt.Sprintf("run=%d", run+1), func(b *testing.B) {
+			measureYield(b, program, rows, yieldCrawler{Length: *yieldLength, Vary: vary})
+		})
+		if !valid {
+			return
+		}
 	}
 	printYield(rows)
-	b.ReportMetric(0, "ns/op")
-	b.ReportMetric(1e3*lag.Seconds(), "lag-ms")
-	if lag > 10*time.Millisecond {
-		b.Fatalf("the machine was too busy for valid figures, with timers %v late on average: stop other work, or lower RUNS", lag)
-	}
 	if *yieldChart != "" {
 		testenv.Check(b, os.MkdirAll(filepath.Dir(*yieldChart), 0o750))
 		testenv.Check(b, os.WriteFile(*yieldChart, []byte(drawYield(rows)), 0o600))
 		fmt.Println("The chart is in", *yieldChart)
+	}
+}
+
+// mostLag is how late timers may be on average. A busier machine slows the crawls, and breaks the spacing of the tuned delay.
+const mostLag = 3 * time.Millisecond
+
+// measureYield adds one crawl for each strategy to each row. The crawls mostly wait, so they run concurrently.
+func measureYield(b *testing.B, program world.Program, rows []yieldRow, crawler yieldCrawler) {
+	all := startYield(b, program, rows, crawler)
+	lag := showProgress(b.Context(), all, crawler.Length)
+	for _, c := range all {
+		c.wait(b)
+	}
+	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(1e3*lag.Seconds(), "lag-ms")
+	if lag > mostLag {
+		b.Fatalf("the machine was too busy for valid figures, with timers %v late on average: stop other work", lag)
 	}
 }
 
@@ -89,7 +104,8 @@ func printYield(rows []yieldRow) {
 func TestYieldBenchmark(t *testing.T) {
 	t.Parallel()
 	const pages = 12
-	_, all := startYield(t, yieldCrawler{Length: poll.Patience, Pages: pages}, 1)
+	rows := newYieldRows(t)
+	all := startYield(t, world.Build(t), rows, yieldCrawler{Length: poll.Patience, Pages: pages})
 	for _, c := range all {
 		c.wait(t)
 		if c.pages == 0 || c.pages+c.lost != pages {
@@ -104,8 +120,15 @@ func TestYieldBenchmark(t *testing.T) {
 
 // yieldRow has the crawls of one kind of site.
 type yieldRow struct {
-	name   string
+	limiter
 	crawls map[strategy][]*yieldCrawl
+}
+
+func newYieldRows(t testing.TB) (rows []yieldRow) {
+	for _, l := range limiters(t) {
+		rows = append(rows, yieldRow{l, map[strategy][]*yieldCrawl{}})
+	}
+	return rows
 }
 
 type yieldCounts struct{ pages, refusals, lost int }
@@ -122,26 +145,22 @@ func (r yieldRow) medians(s strategy) yieldCounts {
 	return yieldCounts{middle(pages), middle(refusals), middle(lost)}
 }
 
-func startYield(t testing.TB, crawler yieldCrawler, runs int) (rows []yieldRow, all []*yieldCrawl) {
-	servers := limiters(t)
-	program := world.Build(t)
-	for _, l := range servers {
-		crawler.Workers = l.workers
-		crawler.Delay = l.delay
-		row := yieldRow{name: l.name, crawls: map[strategy][]*yieldCrawl{}}
+// startYield starts one crawl for each row and strategy, each with a site and proxies of its own, and adds them to the rows.
+func startYield(t testing.TB, program world.Program, rows []yieldRow, crawler yieldCrawler) (all []*yieldCrawl) {
+	for _, row := range rows {
+		crawler.Workers = row.workers
+		crawler.Delay = row.delay
 		for _, s := range strategies() {
 			crawler.Strategy = s
-			for range runs {
-				row.crawls[s] = append(row.crawls[s], &yieldCrawl{crawler: crawler, site: startLimitedSite(t, l)})
-			}
-			all = append(all, row.crawls[s]...)
+			c := &yieldCrawl{crawler: crawler, site: startLimitedSite(t, row.limiter)}
+			row.crawls[s] = append(row.crawls[s], c)
+			all = append(all, c)
 		}
-		rows = append(rows, row)
 	}
 	for _, c := range all {
 		c.start(t, program)
 	}
-	return rows, all
+	return all
 }
 
 // showProgress lasts as long as the crawls, and returns how late its timers were on average.

@@ -103,7 +103,7 @@ func drawBars(panels []panel, s strategy, counts yieldCounts, top int) string {
 // The bars of a panel have one scale for all sites, and show medians.
 func TestYieldChart(t *testing.T) {
 	row := func(name string, runs ...yieldCounts) yieldRow {
-		r := yieldRow{name, map[strategy][]*yieldCrawl{}}
+		r := yieldRow{limiter{name: name}, map[strategy][]*yieldCrawl{}}
 		for _, s := range strategies() {
 			for _, counts := range runs {
 				r.crawls[s] = append(r.crawls[s], &yieldCrawl{yieldCounts: counts})

@@ -88,7 +88,7 @@ func limiters(t testing.TB) []limiter {
 	nginx := func(limit string) func(*limitedSite) { return func(s *limitedSite) { s.startNginx(limit) } }
 	return []limiter{
 		{"no limit", 8, 12, 0, nginx("")},
-		{"express-rate-limit, 30 requests a minute per IP", 6, 12, 2005 * time.Millisecond, func(s *limitedSite) { s.startExpress(script) }},
+		{"express-rate-limit, 30 requests a minute per IP", 6, 12, 2020 * time.Millisecond, func(s *limitedSite) { s.startExpress(script) }},
 		{"Apache mod_evasive, 5 requests a second per IP", 16, 3, 210 * time.Millisecond, (*limitedSite).startApache},
 		{"nginx, 1 concurrent request per IP", 6, 3, serverTime + 20*time.Millisecond, nginx("limit_conn address 1;")},
 		{"no limit, but 9 of 12 IPs are banned after 500 pages", 8, 12, 0, func(s *limitedSite) { s.startNginx(fmt.Sprintf(banWave, s.path("banned"))) }},
