@@ -4,9 +4,11 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"net/http"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -21,9 +23,33 @@ func TestScoreGrid(t *testing.T) {
 	}
 	economize(t)
 	all := drawnScoreCells()
+	byLimit := map[string][]contest{}
 	for _, cell := range all[min(*first, len(all)):min(*first+*cells, len(all))] {
-		t.Run(cell.String(), func(t *testing.T) { measureWithRivals(t, cell.String(), cell.crawl(*gridLength)) })
+		t.Run(cell.String(), func(t *testing.T) {
+			byLimit[cell.under] = append(byLimit[cell.under], measureWithRivals(t, cell.String(), cell.crawl(*gridLength))...)
+		})
 	}
+	if *rivals {
+		for _, under := range slices.Sorted(maps.Keys(byLimit)) {
+			t.Logf("%-8s %s", under, sumUp(byLimit[under]))
+		}
+	}
+}
+
+// contest has the results of one crawl with the fleet and with its rivals.
+type contest struct{ fleet, roundRobin, scored result }
+
+// sumUp returns the geometric mean of the fleet's pages relative to the better rival, and the sums of lost pages and bans.
+func sumUp(all []contest) string {
+	var logs float64
+	var ours, theirs result
+	for _, c := range all {
+		logs += math.Log(float64(max(c.fleet.pages, 1)) / float64(max(c.roundRobin.pages, c.scored.pages, 1)))
+		ours.add(c.fleet)
+		theirs.add(c.roundRobin)
+	}
+	return fmt.Sprintf("%d crawls: %.0f%% of the better rival's pages, %d lost pages (round-robin %d), %d bans (round-robin %d)",
+		len(all), 100*math.Exp(logs/float64(len(all))), ours.lost, theirs.lost, ours.bans, theirs.bans)
 }
 
 // TestUneven measures lists whose addresses are neither good nor banned.
@@ -37,20 +63,22 @@ func TestUneven(t *testing.T) {
 	}
 }
 
-// measureWithRivals prints pages/refusals/lost/bans for each seed.
-func measureWithRivals(t *testing.T, name string, c crawl) {
+// measureWithRivals prints pages/refusals/lost/bans for each seed, and returns the results.
+func measureWithRivals(t *testing.T, name string, c crawl) (all []contest) {
+	figures := func(r result) string { return fmt.Sprintf("%d/%d/%d/%d", r.pages, r.refusals, r.lost, r.bans) }
 	for i := range *seeds {
 		c.seed = *seed + i
-		figures := func(mode func(*testing.T, *site) result) string {
-			r := c.through(t, mode)
-			return fmt.Sprintf("%d/%d/%d/%d", r.pages, r.refusals, r.lost, r.bans)
-		}
-		line := fmt.Sprintf("%-36s seed %d fleet %s", name, c.seed, figures(withFleet))
+		got := contest{fleet: c.through(t, withFleet)}
+		line := fmt.Sprintf("%-36s seed %d fleet %s", name, c.seed, figures(got.fleet))
 		if *rivals {
-			line += fmt.Sprintf(" round-robin %s scored %s", figures(withRoundRobin), figures(withScores))
+			got.roundRobin = c.through(t, withRoundRobin)
+			got.scored = c.through(t, withScores)
+			line += fmt.Sprintf(" round-robin %s scored %s", figures(got.roundRobin), figures(got.scored))
 		}
 		fmt.Fprintln(t.Output(), line)
+		all = append(all, got)
 	}
+	return all
 }
 
 // scoreCell is one cell of the grid.
