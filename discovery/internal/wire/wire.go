@@ -179,7 +179,7 @@ type Lease struct {
 	Paced bool `json:"paced,omitempty"`
 	// Draining asks the holder to take another lease for new requests.
 	Draining bool `json:"draining,omitempty"`
-	// ProbingMillis is how long the probe of the proxy may take, if a request with `Prefer: movable` has not waited for it. A renewal after
+	// ProbingMillis is how long the probe of the proxy may take, if a gateway or Go client has not waited for it. A renewal after
 	// that time has Draining unless the probe has passed. Since 0.9.0.
 	ProbingMillis int64 `json:"probingMillis,omitempty"`
 	// Fallback reports whether the proxy is a fallback proxy, and HasFallback whether the fleet has any.
