@@ -37,8 +37,8 @@ func BenchmarkYield(b *testing.B) {
 			b.Fatalf("-vary: %q is not cookie, query or token", word)
 		}
 	}
-	if *yieldRuns < 1 || *yieldLength <= 0 {
-		b.Fatal("-runs and -duration must be positive")
+	if *yieldRuns%2 != 1 || *yieldLength <= 0 {
+		b.Fatal("-runs must be positive and odd, and -duration positive")
 	}
 	fmt.Println("Preparing the program and the sites.")
 	program, rows := world.Build(b), newYieldRows(b)
@@ -51,6 +51,9 @@ func BenchmarkYield(b *testing.B) {
 		}
 	}
 	printYield(rows)
+	for _, row := range rows {
+		testenv.Check(b, row.validate())
+	}
 	if *yieldChart != "" {
 		testenv.Check(b, os.MkdirAll(filepath.Dir(*yieldChart), 0o750))
 		testenv.Check(b, os.WriteFile(*yieldChart, []byte(drawYield(rows)), 0o600))
@@ -100,7 +103,7 @@ func printYield(rows []yieldRow) {
 	fmt.Println()
 }
 
-// TestYieldBenchmark checks that each crawl gets pages, and that its count agrees with the log of its site.
+// TestYieldBenchmark checks that each crawl gets pages, and accounts for all of them.
 func TestYieldBenchmark(t *testing.T) {
 	t.Parallel()
 	const pages = 12
@@ -108,13 +111,9 @@ func TestYieldBenchmark(t *testing.T) {
 	all := startYield(t, world.Build(t), rows, yieldCrawler{Length: poll.Patience, Pages: pages})
 	for _, c := range all {
 		c.wait(t)
-		if c.pages == 0 || c.pages+c.lost != pages {
+		if c.pages+c.lost != pages {
 			t.Fatalf("%s: of %d pages, %d have arrived and %d are lost\n%s", c.process, pages, c.pages, c.lost, &c.stderr)
 		}
-		poll.Until(t, "the site has logged the pages", func() bool {
-			served, _ := c.site.logged()
-			return served >= c.pages
-		})
 	}
 }
 
@@ -145,11 +144,47 @@ func (r yieldRow) medians(s strategy) yieldCounts {
 	return yieldCounts{middle(pages), middle(refusals), middle(lost)}
 }
 
+// validate returns an error if the row is no fair comparison.
+func (r yieldRow) validate() error {
+	if refusals := r.medians(withRoundRobin).refusals; (refusals == 0) != (r.name == noLimit) {
+		return fmt.Errorf("%s: round-robin got %d refusals, so the site is broken or the crawls are too short", r.name, refusals)
+	}
+	if tuned := r.medians(withFixedDelay); r.delay > 0 && 50*tuned.refusals > tuned.pages {
+		return fmt.Errorf("%s: the tuned delay got %d refusals for %d pages, so it does not fit the limit: stop other work", r.name, tuned.refusals, tuned.pages)
+	}
+	return nil
+}
+
+func TestYieldRowIsValidated(t *testing.T) {
+	limited := limiter{name: "limit", delay: time.Second}
+	for name, test := range map[string]struct {
+		limiter
+		plain, tuned int // refusals for 1,000 pages
+		valid        bool
+	}{
+		"no limit":                {limiter{name: noLimit}, 0, 0, true},
+		"limit":                   {limited, 500, 20, true},
+		"bans":                    {limiter{name: "bans"}, 500, 500, true},
+		"refusals without limit":  {limiter{name: noLimit}, 1, 0, false},
+		"limit without refusals":  {limited, 0, 0, false},
+		"delay that does not fit": {limited, 500, 21, false},
+	} {
+		row := yieldRow{test.limiter, map[strategy][]*yieldCrawl{
+			withRoundRobin: {{yieldCounts: yieldCounts{pages: 1000, refusals: test.plain}}},
+			withFixedDelay: {{yieldCounts: yieldCounts{pages: 1000, refusals: test.tuned}}},
+		}}
+		if err := row.validate(); (err == nil) != test.valid {
+			t.Errorf("%s: got the error %v, want valid = %t", name, err, test.valid)
+		}
+	}
+}
+
 // startYield starts one crawl for each row and strategy, each with a site and proxies of its own, and adds them to the rows.
 func startYield(t testing.TB, program world.Program, rows []yieldRow, crawler yieldCrawler) (all []*yieldCrawl) {
 	for _, row := range rows {
 		crawler.Workers = row.workers
 		crawler.Delay = row.delay
+		crawler.BadURLs = row.badURLs
 		for _, s := range strategies() {
 			crawler.Strategy = s
 			c := &yieldCrawl{crawler: crawler, site: startLimitedSite(t, row.limiter)}
@@ -215,12 +250,20 @@ func (c *yieldCrawl) start(t testing.TB, program world.Program) {
 	testenv.Check(t, c.process.Start())
 }
 
+// wait takes the counts of the crawl when it has ended. It must have got pages, and its site must have logged them.
 func (c *yieldCrawl) wait(t testing.TB) {
 	if err := c.process.Wait(); err != nil {
 		t.Fatalf("%s: %v\n%s", c.process, err, &c.stderr)
 	}
 	_, err := fmt.Fscan(&c.stdout, &c.pages, &c.lost)
 	testenv.Check(t, err)
+	if c.pages == 0 {
+		t.Fatalf("%s has got no page\n%s", c.process, &c.stderr)
+	}
+	poll.Until(t, "the site has logged the pages", func() bool {
+		served, _ := c.site.logged()
+		return served >= c.pages
+	})
 	_, c.refusals = c.site.logged()
 }
 

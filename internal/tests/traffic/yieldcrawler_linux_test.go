@@ -8,17 +8,17 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/proxyfleet/fleet/internal/pause"
 )
 
-// With every strategy, the crawler tries a page so often, and pauses for so long after each failure.
-const yieldAttempts, yieldRetryPause = 4, 500 * time.Millisecond
+// yieldAttempts is how often the crawler tries a page. It does not pause between attempts: that would favor the fleet, whose gateway
+// hides most refusals from it.
+const yieldAttempts = 4
 
 // yieldCrawler is an ordinary HTTP/1.1 crawler in a process of its own. It takes its CA from the environment.
 type yieldCrawler struct {
@@ -30,6 +30,8 @@ type yieldCrawler struct {
 	Strategy strategy
 	// Delay is the time between the requests of one proxy under [withFixedDelay].
 	Delay time.Duration
+	// BadURLs matches the paths that no strategy can fetch, which therefore do not count as lost. Defaults to none.
+	BadURLs *regexp.Regexp
 	// Vary has the words of the flag -vary.
 	Vary []string
 }
@@ -60,7 +62,7 @@ func runYieldCrawler(description string) error {
 				arrived := fetchWithRetries(send, request)
 				if arrived {
 					good.Add(1)
-				} else if ctx.Err() == nil {
+				} else if ctx.Err() == nil && (c.BadURLs == nil || !c.BadURLs.MatchString(request.URL.Path)) {
 					lost.Add(1)
 				}
 			}
@@ -113,7 +115,6 @@ func fetchWithRetries(send sender, r *http.Request) bool {
 		if served, right := fetchOnce(send, r); served {
 			return right
 		}
-		pause.For(r.Context(), yieldRetryPause)
 	}
 	return false
 }

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -72,9 +73,15 @@ DOSBlockingPeriod 10
 type limiter struct {
 	name             string
 	workers, proxies int
-	delay            time.Duration // the shortest between the requests of one address that the limit accepts, with a margin for jitter
 	start            func(*limitedSite)
+	// delay is the shortest time between the requests of one address that the limit accepts, with a margin for jitter.
+	delay time.Duration
+	// badURLs matches the paths that always fail, if there are any.
+	badURLs *regexp.Regexp
 }
+
+// noLimit names the one site that refuses nothing.
+const noLimit = "no limit"
 
 // limiters returns the rows of the table, after it has checked that their programs are installed.
 func limiters(t testing.TB) []limiter {
@@ -86,14 +93,21 @@ func limiters(t testing.TB) []limiter {
 	testenv.Installed(t, "node", "nodejs")
 	script := filepath.Join(npmInstall(t, "testdata/express"), "yield.js")
 	nginx := func(limit string) func(*limitedSite) { return func(s *limitedSite) { s.startNginx(limit) } }
+	badURLs := regexp.MustCompile(`[13579][789].$`)
 	return []limiter{
-		{"no limit", 8, 12, 0, nginx("")},
-		{"express-rate-limit, 30 requests a minute per IP", 6, 12, 2020 * time.Millisecond, func(s *limitedSite) { s.startExpress(script) }},
-		{"Apache mod_evasive, 5 requests a second per IP", 16, 3, 210 * time.Millisecond, (*limitedSite).startApache},
-		{"nginx, 1 concurrent request per IP", 6, 3, serverTime + 20*time.Millisecond, nginx("limit_conn address 1;")},
-		{"no limit, but 9 of 12 IPs are banned after 500 pages", 8, 12, 0, func(s *limitedSite) { s.startNginx(fmt.Sprintf(banWave, s.path("banned"))) }},
-		{"no limit, but half of the requests get 403 by chance", 8, 12, 0, nginx("if ($unlucky) { return 403; }")},
-		{"no limit, but runs of 30 URLs always get 503", 8, 12, 0, nginx(`if ($uri ~ "[13579][789].$") { return 503; }`)},
+		{name: noLimit, workers: 8, proxies: 12, start: nginx("")},
+		{name: "express-rate-limit, 30 requests a minute per IP", workers: 6, proxies: 12, delay: 2020 * time.Millisecond,
+			start: func(s *limitedSite) { s.startExpress(script) }},
+		{name: "Apache mod_evasive, 5 requests a second per IP", workers: 16, proxies: 3, delay: 210 * time.Millisecond,
+			start: (*limitedSite).startApache},
+		{name: "nginx, 1 concurrent request per IP", workers: 6, proxies: 3, delay: serverTime + 20*time.Millisecond,
+			start: nginx("limit_conn address 1;")},
+		{name: "no limit, but 9 of 12 IPs are banned after 500 pages", workers: 8, proxies: 12,
+			start: func(s *limitedSite) { s.startNginx(fmt.Sprintf(banWave, s.path("banned"))) }},
+		{name: "no limit, but half of the requests get 403 by chance", workers: 8, proxies: 12,
+			start: nginx("if ($unlucky) { return 403; }")},
+		{name: "no limit, but runs of 30 URLs always get 503", workers: 8, proxies: 12, badURLs: badURLs,
+			start: nginx(fmt.Sprintf("if ($uri ~ %q) { return 503; }", badURLs))},
 	}
 }
 

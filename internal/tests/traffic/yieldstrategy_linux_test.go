@@ -102,11 +102,11 @@ func spaced(send sender, delay time.Duration) sender {
 	}
 }
 
-// Each strategy tries a page equally often, and adds only its own waits to the crawler's pauses.
+// Each strategy tries a page equally often, and waits only by its own rule.
 func TestYieldStrategies(t *testing.T) {
-	plain, doubling := []float64{0, 0.5, 1, 1.5}, []float64{0, 2, 6, 14}
+	plain, doubling := []float64{0, 0, 0, 0}, []float64{0, 2, 6, 14}
 	for strategy, want := range map[strategy][]float64{
-		withRoundRobin: plain, withDeadList: plain, withFleet: plain, withBackoff: doubling, withFixedDelay: {0, 0.5, 3, 3.5},
+		withRoundRobin: plain, withDeadList: plain, withFleet: plain, withBackoff: doubling, withFixedDelay: {0, 0, 3, 3},
 	} {
 		for _, status := range []int{http.StatusForbidden, http.StatusTooManyRequests, http.StatusServiceUnavailable} {
 			synctest.Test(t, func(t *testing.T) {
