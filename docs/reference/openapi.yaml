@@ -1314,7 +1314,7 @@ components:
             - $ref: '#/components/schemas/Pacing'
           description: for clients that compare refusals, as of the grant. Since 0.5.0.
         probingMillis:
-          description: 'how long the probe of the proxy may take, if a gateway or Go client has not waited for it. A renewal after that time has `draining` unless the probe has passed. Since 0.9.0.'
+          description: how long the probe of the proxy may take, if a gateway or Go client has not waited for it. A renewal after that time has `draining` unless the probe has passed. Since 0.9.0.
           type: integer
           format: int64
         proxy:
@@ -1433,7 +1433,7 @@ components:
             - $ref: '#/components/schemas/Pacing'
           description: for clients that compare refusals, as of the grant. Since 0.5.0.
         probingMillis:
-          description: 'how long the probe of the proxy may take, if a gateway or Go client has not waited for it. A renewal after that time has `draining` unless the probe has passed. Since 0.9.0.'
+          description: how long the probe of the proxy may take, if a gateway or Go client has not waited for it. A renewal after that time has `draining` unless the probe has passed. Since 0.9.0.
           type: integer
           format: int64
         proxy:
