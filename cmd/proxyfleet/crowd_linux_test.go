@@ -219,15 +219,7 @@ func (c *crowd) declare() {
 	applied := time.Since(c.began)
 	poll.Within(c.t, 20*poll.Patience, c.unready)
 	c.t.Logf("%d proxies: declared in %.1fs, all Ready after %.1fs", c.size, applied.Seconds(), time.Since(c.began).Seconds())
-	last := -1
-	poll.Within(c.t, 20*poll.Patience, func() string { // Events come behind
-		n := c.asked(c.began, time.Now()).sum("events")
-		if n == last && n >= 2*c.size {
-			return ""
-		}
-		last = n
-		return "Events are still written"
-	})
+	c.awaitEvents()
 	start := c.asked(c.began, time.Now())
 	c.t.Logf("requests at the start: %v", start)
 	if turns, moves := c.changes(); turns != 2*c.size {
@@ -239,6 +231,24 @@ func (c *crowd) declare() {
 	if n := start.sum("") - start.sum("events") - start.sum("patch proxies/status") - start.sum("leases") - c.size; n > 20+c.size/100 {
 		c.t.Errorf("there are %d requests beyond statuses and labels, want a few in all: %v", n, start)
 	}
+}
+
+// awaitEvents waits for the Events of the start, which come behind the statuses. A large fleet fills their queue and loses some, so a
+// measurement goes on once no more arrive.
+func (c *crowd) awaitEvents() {
+	const quiet = 15 * time.Second
+	last, grew := -1, time.Now()
+	poll.Within(c.t, 20*poll.Patience, func() string {
+		n := c.asked(c.began, time.Now()).sum("events")
+		switch {
+		case n != last:
+			last = n
+			grew = time.Now()
+		case n >= 2*c.size, c.measured && time.Since(grew) > quiet:
+			return ""
+		}
+		return "Events are still written"
+	})
 }
 
 // account waits until each write that the replicas ever made is seen as a change of an object: there is none that changes
