@@ -57,6 +57,7 @@ type state struct {
 	growth atomic.Int32
 
 	members []proxy.Key
+	started time.Time // when the first pass began
 	counted time.Time // when members was read from the store
 	sampled time.Time // when the leases were
 	load    float64   // of the working leases, in members
@@ -126,7 +127,7 @@ func (c *Controller) prepare(pools []*Pool) (due []*Pool) {
 			continue
 		}
 		if s == nil || p.Status.ObservedGeneration == 0 && s.failure == "" {
-			s = &state{sampled: time.Now(), needs: peaks{{p.Status.Desired, time.Now()}}} // the earlier need may have lasted until now
+			s = &state{started: time.Now(), sampled: time.Now(), needs: peaks{{p.Status.Desired, time.Now()}}} // the earlier need may have lasted until now
 		}
 		if states[p.Key] = s; time.Now().Before(s.retryAt) {
 			continue

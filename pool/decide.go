@@ -71,6 +71,7 @@ func (p *plan) classify() {
 	for i := range members {
 		m := &members[i]
 		m.expires = m.expiry(&p.spec)
+		m.pinned = p.pins(m)
 		m.young = m.made() && !p.pool.Deleting && p.now.Sub(m.planned()) < time.Duration(p.spec.MinAge)
 		switch {
 		case m.leaving():
@@ -145,7 +146,8 @@ func (p *plan) retire(m *member, cause string) {
 // until that is Ready.
 func (p *plan) wanted() int {
 	desired := p.status.Desired
-	n := desired - len(p.kept) - max(0, len(p.due)-max(1, desired/5))
+	pinned := count(p.due, func(m *member) bool { return m.pinned })
+	n := desired - len(p.kept) - max(pinned, len(p.due)-max(1, desired/5))
 	if p.onTrial() {
 		n = min(n, 1-count(p.active(), (*member).current))
 	}
@@ -183,9 +185,9 @@ func (p *plan) makeRoom() {
 	if len(p.create)+len(p.stranded) > 0 || count(p.kept, (*member).starting) > 0 {
 		return
 	}
-	p.limit = notef(reasonMaxInstances, "all %d places of maxInstances are taken, %d by members that are leaving", p.spec.MaxInstances, len(p.leaving))
+	p.limit = cmp.Or(p.providerLimit(), p.roomLimit())
 	slices.SortFunc(p.due, leavesBefore)
-	i := slices.IndexFunc(p.due, func(m *member) bool { return m.due != causeBan })
+	i := slices.IndexFunc(p.due, func(m *member) bool { return m.due != causeBan && !m.pinned })
 	if i < 0 || len(p.leaving)+len(p.unseen) > 0 {
 		return
 	}
@@ -194,6 +196,11 @@ func (p *plan) makeRoom() {
 		p.status.reserve(p.due[i].UID, p.now) // or a repair could use up the budget during the drain
 		p.due = slices.Delete(p.due, i, i+1)
 	}
+}
+
+// roomLimit says why a full pool adds no member.
+func (p *plan) roomLimit() note {
+	return notef(reasonMaxInstances, "all %d places of maxInstances are taken, %d by members that are leaving", p.spec.MaxInstances, len(p.leaving))
 }
 
 // editInPlace applies the edits of the template that need no other instance.

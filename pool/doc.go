@@ -37,6 +37,8 @@
 //   - A member that a mutating webhook alters is not replaced for that. The pool names the fields in its Ready condition, and keeps what
 //     it declared in the annotation crawl.example.com/altered. The member stays altered after the webhook is removed, until that
 //     annotation is deleted.
+//   - A Ready member whose provider is not configured gets no successor, because its instance cannot be deleted. The pool reports
+//     UnknownProvider. Ready members move to another provider no earlier than 15 s after a start.
 //   - A deleted pool stays until its members are gone.
 //
 // # Failing zones

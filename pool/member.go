@@ -32,6 +32,7 @@ type member struct {
 	due     string    // why it is to be replaced, or ""
 	expires time.Time // by MaxAge, or zero
 	young   bool      // below MinAge
+	pinned  bool      // it gets no successor, and leaves last; see plan.pins
 	banned  bool
 	refused bool // banned, although it was made after a ban
 
@@ -125,6 +126,9 @@ func (m *member) current() bool { return m.due != causeTemplate }
 
 // worth ranks what the pool loses with a member.
 func (m *member) worth() int {
+	if m.pinned {
+		return 7
+	}
 	for rank, is := range [...]bool{!m.made(), m.starting(), !m.ready(), m.refused, m.banned, !m.young} {
 		if is {
 			return rank

@@ -16,6 +16,7 @@ const recountInterval = 30 * time.Second
 // facts are all that decide knows.
 type facts struct {
 	now     time.Time
+	started time.Time // when the controller first saw the pool
 	pool    *Pool
 	spec    Spec  // with defaults
 	invalid error // of the spec
@@ -47,7 +48,7 @@ func (c *Controller) sampleLoad(s *state) {
 
 // observe gathers the facts from caches. Between recounts its cost does not depend on the rest of the fleet.
 func (c *Controller) observe(ctx context.Context, p *Pool, s *state, r requests) (f *facts, err error) {
-	f = &facts{now: time.Now(), pool: p, spec: p.Spec.WithDefaults(), invalid: Validate(p.Spec), failure: s.failure}
+	f = &facts{now: time.Now(), started: s.started, pool: p, spec: p.Spec.WithDefaults(), invalid: Validate(p.Spec), failure: s.failure}
 	f.repairs, f.repairAfter = c.cfg.Unreachable != nil, c.cfg.RepairAfter
 	if p.UnknownProvider {
 		f.invalid = fmt.Errorf("no provider %q is configured; configure it, or edit spec.template.provider", p.Spec.Template.Provider)

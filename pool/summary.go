@@ -71,16 +71,24 @@ func (p *plan) worstLimit() note {
 	case p.failure != "":
 		return note{reasonWriteFailed, p.failure}
 	case p.limit.reason != "":
+		return p.limit
 	case slices.ContainsFunc(p.kept, (*member).awaitsBudget):
 		return p.budgetLimit()
 	case failing >= 0:
 		return note{reasonTemplateFails, p.kept[failing].describe()}
+	}
+	return cmp.Or(p.providerLimit(), p.demandLimit())
+}
+
+// demandLimit says why clients get fewer members than they could use, or is zero.
+func (p *plan) demandLimit() note {
+	switch {
 	case p.need.members > int(p.spec.MaxInstances):
 		return notef(reasonMaxInstances, "the leases need more than the %d members of maxInstances", p.spec.MaxInstances)
 	case p.need.pace.limited && !p.spec.Paused && !p.pool.Deleting:
 		return p.paceLimit()
 	}
-	return p.limit
+	return note{}
 }
 
 func (p *plan) invalidity() note {

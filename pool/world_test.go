@@ -41,9 +41,11 @@ type world struct {
 	secrets     *storetest.Secrets
 	pools       *pool.Memory
 	backend     providertest.Memory
+	providers   []string // the names of backend
 	leaseFile   string
 	leases      *lease.Memory
 	kill        func()
+	pause       func() (resume func())
 	served      func(key string)
 	spec        pool.Spec
 	boot        time.Duration
@@ -91,7 +93,7 @@ func run(t *testing.T, spec pool.Spec, test func(*world), before ...func(*world)
 		secrets := storetest.NewSecrets()
 		w := &world{T: t, secrets: secrets, records: proxy.NewMemory(proxy.MemoryConfig{Fleet: "test", Secrets: secrets}),
 			pools: pool.NewMemory(nil), spec: spec, boot: boot, delays: provider.Delays{Call: 10 * time.Second},
-			replaced: map[string]bool{}, doomed: map[string]bool{}, died: map[string]bool{},
+			providers: []string{"lab"}, replaced: map[string]bool{}, doomed: map[string]bool{}, died: map[string]bool{},
 			instances: map[string]provider.Request{}, addresses: map[string]string{}, held: map[string]lease.Lease{}}
 		w.password("first")
 		for _, prepare := range before {
@@ -116,10 +118,13 @@ func must[T any](v T, err error) T {
 func (w *world) lead() {
 	var c *pool.Controller
 	cfg := fleet.Config{
-		Fleet: "test", Store: w.records, Providers: map[string]fleet.Provider{"lab": cloud{w.backend.Open("test"), w}},
+		Fleet: "test", Store: w.records, Providers: map[string]fleet.Provider{},
 		Prober:        health.ProberFunc(w.probe),
 		PermitCreate:  func(ctx context.Context, p *proxy.Proxy) (string, error) { return w.permitCreate(ctx, c, p) },
 		PermitReplace: func(ctx context.Context, p *proxy.Proxy) (string, error) { return c.PermitReplace(ctx, p) },
+	}
+	for _, name := range w.providers {
+		cfg.Providers[name] = cloud{w.backend.Open("test"), w}
 	}
 	closeLog := func() error { return nil }
 	if w.leaseFile != "" {
@@ -128,6 +133,7 @@ func (w *world) lead() {
 	}
 	f := must(fleet.New(cfg))
 	w.leases, w.served = f.Leases(), f.Served
+	w.pause = f.Pause
 	c = must(pool.New(pool.Config{Pools: pools{w.pools, w}, Members: members{w.records, w}, Leases: w.leases, Unreachable: f.Unreachable, Ready: func(ctx context.Context) error {
 		if w.trouble().notRestored {
 			return lease.ErrNotReady
@@ -208,6 +214,14 @@ func (w *world) equal(what string, got, want any) {
 	w.Helper()
 	if got != want {
 		w.Errorf("%s: got %v, want %v", what, got, want)
+	}
+}
+
+// says checks the reason of the condition Limited, and a part of its message.
+func (w *world) says(reason, part string) {
+	w.Helper()
+	if c := w.pool().Status.Condition(pool.Limited); c.Reason != reason || !strings.Contains(c.Message, part) {
+		w.Errorf("Limited is %s: %q, want %s with %q", c.Reason, c.Message, reason, part)
 	}
 }
 
