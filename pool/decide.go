@@ -200,7 +200,11 @@ func (p *plan) makeRoom() {
 
 // roomLimit says why a full pool adds no member.
 func (p *plan) roomLimit() note {
-	return notef(reasonMaxInstances, "all %d places of maxInstances are taken, %d by members that are leaving", p.spec.MaxInstances, len(p.leaving))
+	limit := notef(reasonMaxInstances, "all %d places of maxInstances are taken, %d by members that are leaving", p.spec.MaxInstances, len(p.leaving))
+	if outage := p.describeOutage(); outage != "" {
+		limit.text += "; " + outage
+	}
+	return limit
 }
 
 // editInPlace applies the edits of the template that need no other instance.

@@ -50,7 +50,8 @@
 //   - Once a create succeeds elsewhere, they are deleted, and their zone rests like a full one. A failed create may have made an
 //     instance, so each record takes a place and keeps its zone closed until the backend confirms that there is none.
 //   - If a create succeeds after such a silence, the provider is merely slow. For the next hour, only its errors count.
-//   - A zone comes last for new members if none of its members is Ready, and the provider fails to answer for one.
+//   - A zone comes last for new members if none of its members is Ready, and the provider fails to answer for one. In a pool
+//     without a spare place, it also comes last for an hour after it has failed or was full.
 //
 // # Repairs
 //

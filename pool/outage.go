@@ -22,6 +22,7 @@ func (p *plan) findOutages() {
 	down := map[string]bool{}
 	for _, z := range p.zones {
 		z.findOutage(kept[z.Zone], all[z.Zone], p.now)
+		z.doubtful = p.doubts(z, all[z.Zone])
 		down[z.Zone] = !z.outage.IsZero()
 	}
 	p.kept = slices.DeleteFunc(p.kept, func(m *member) bool {
@@ -36,7 +37,7 @@ func (p *plan) findOutages() {
 	}
 }
 
-// findOutage sets outage, closed and doubtful. A zone in which other creates succeed is only slow or unreliable.
+// findOutage sets outage and closed. A zone in which other creates succeed is only slow or unreliable.
 func (z *zone) findOutage(kept, all []*member, now time.Time) {
 	var accepted time.Time
 	for _, m := range kept {
@@ -50,7 +51,15 @@ func (z *zone) findOutage(kept, all []*member, now time.Time) {
 		}
 	}
 	z.closed = !z.outage.IsZero() || slices.ContainsFunc(all, z.awaitsConfirmation)
-	z.doubtful = slices.ContainsFunc(all, (*member).cutOff) && !slices.ContainsFunc(all, (*member).ready)
+}
+
+// doubts reports whether a zone comes last for new members. A failed create keeps its place for minutes, so a pool without a spare
+// place would be a member short after each try. It still tries after the longest rest, or it would lose the zone for good.
+func (p *plan) doubts(z *zone, members []*member) bool {
+	cutOff := slices.ContainsFunc(members, (*member).cutOff) && !slices.ContainsFunc(members, (*member).ready)
+	failedLately := z.failed() && p.now.Sub(z.Since.Std()) < time.Duration(lastRest)
+	spare := int(p.spec.MaxInstances) - len(p.leaving) - p.status.Desired
+	return cutOff || failedLately && spare <= 0
 }
 
 // awaitsConfirmation reports whether a member was given up, and its failed create may have made an instance.
@@ -145,7 +154,7 @@ func (p *plan) outageLimit() note {
 
 // describeOutage names a zone that is avoided because creates fail there, with the error. It returns "" if there is none.
 func (p *plan) describeOutage() string {
-	avoided := slices.DeleteFunc(slices.Clone(p.zones), func(z *zone) bool { return p.zoneErrors[z.Zone] == "" || !z.closed && !z.resting })
+	avoided := slices.DeleteFunc(slices.Clone(p.zones), func(z *zone) bool { return p.zoneErrors[z.Zone] == "" || !z.avoided() })
 	if len(avoided) == 0 {
 		return ""
 	}

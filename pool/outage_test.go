@@ -118,6 +118,30 @@ func TestFullPoolTriesTheNextZone(t *testing.T) {
 	}, cloudWith(troubles{failsCreates: []string{"a"}}))
 }
 
+func TestPoolWithoutSparePlacePrefersAZoneThatWorks(t *testing.T) {
+	for _, restarts := range []bool{false, true} {
+		run(t, inZones(4, 4), func(w *world) {
+			w.wait(time.Minute)
+			w.says("MaxInstances", "creates fail in zone a (")
+			if restarts {
+				w.kill()
+				w.lead()
+			}
+			w.wait(4 * time.Minute)
+			w.has(4, 4, 0)
+			w.equal("declared members", w.declared(), 5)
+			if !restarts { // the error is not stored
+				w.says("WithinLimits", errHostDown.Error())
+			}
+			w.cause(troubles{})
+			w.wait(time.Hour)
+			w.image("next")
+			w.wait(30 * time.Minute)
+			w.equal("members in zone a", strings.Count(w.names(), "-a-"), 2)
+		}, cloudWith(troubles{failsCreates: []string{"a"}}))
+	}
+}
+
 func TestBrokenTemplateCostsOneMachineInAnOutage(t *testing.T) {
 	for _, zones := range [][]string{{"a"}, {"a", "b"}} {
 		spec := inZones(4, 8)

@@ -34,7 +34,7 @@ type zone struct {
 	outage   time.Time // since when its creates keep failing, or zero
 	closed   bool      // it has a member whose create has failed, and may have made an instance
 	untested bool      // a zone has an outage, and no create has succeeded in this one since
-	doubtful bool      // no member serves, and the provider fails to answer for one
+	doubtful bool      // it comes last; see plan.doubts
 }
 
 type zones []*zone
@@ -94,6 +94,9 @@ func (z *zone) rest(from time.Time) {
 }
 
 func (z *zone) failed() bool { return z.For > 0 }
+
+// avoided reports whether new members go to other zones if they can.
+func (z *zone) avoided() bool { return z.closed || z.resting || z.doubtful }
 
 // idle reports whether the zone takes a member, and no create in it is undecided.
 func (z *zone) idle() bool { return !z.closed && !z.resting && z.pending == 0 }
