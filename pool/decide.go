@@ -31,6 +31,8 @@ type plan struct {
 	zones  zones
 	budget int // the creates that are left, after those that members still need
 	limit  note
+
+	unrepaired note // a limit that those on growth take precedence over
 }
 
 // decide returns the next step for a pool. It is pure.

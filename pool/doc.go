@@ -57,7 +57,7 @@
 //
 // A member that was Ready is replaced if, throughout [Config.RepairAfter], no probe of this process has connected to it, it has served no
 // page, and another member in its zone was healthy. Most members must be Ready. A proxy that accepts connections is never replaced for
-// failed probes, because the probe's URL may be at fault.
+// failed probes, because the probe's URL may be at fault. If only the healthy peers are lacking, the pool reports MemberUnreachable.
 //
 // One member is repaired at a time, whatever its age. It leaves once its successor is Ready, also after a restart. If it recovers
 // first, the pool shrinks: the successor leaves, unless MinAge keeps it. No repair begins while a member has never been Ready.

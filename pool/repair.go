@@ -38,11 +38,23 @@ func (p *plan) markDead() {
 	if i < 0 && len(active) == p.status.Desired+1 {
 		i = p.findInRepair(active)
 	}
-	if i >= 0 {
-		p.kept[i].due = causeUnreachable
-		p.dead = []*member{p.kept[i]}
-		p.kept = slices.Delete(p.kept, i, i+1)
+	if i < 0 {
+		p.unrepaired = p.repairLimit()
+		return
 	}
+	p.kept[i].due = causeUnreachable
+	p.dead = []*member{p.kept[i]}
+	p.kept = slices.Delete(p.kept, i, i+1)
+}
+
+// repairLimit names a member that has been unreachable for long enough, in a pool that repairs none. It is zero if there is none.
+func (p *plan) repairLimit() note {
+	i := slices.IndexFunc(p.kept, func(m *member) bool { return m.broken() && m.unreachable.after(time.Time{}) >= p.repairAfter })
+	if i < 0 {
+		return note{}
+	}
+	return notef(reasonMemberUnreachable, "%[1]s accepts no connections, but too few members of its zone or pool are Ready to rule out "+
+		`a network fault; the command "drain %[1]s -n %[2]s" replaces it`, p.kept[i].Name, p.kept[i].Namespace)
 }
 
 // findDead returns the index in kept of a member that the probes show to be dead, or -1.

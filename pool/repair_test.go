@@ -3,6 +3,9 @@ package pool_test
 import (
 	"testing"
 	"time"
+
+	"github.com/proxyfleet/fleet/pool"
+	"github.com/proxyfleet/fleet/proxy"
 )
 
 // die ends the proxies on the present instances of members.
@@ -74,6 +77,39 @@ func TestFullPoolKeepsDeadMember(t *testing.T) {
 		w.wait(time.Hour)
 		w.has(2, 3, 0)
 		w.equal("limit", w.limit(), "MaxInstances")
+	})
+}
+
+func TestDeadMemberWithoutRepairIsReported(t *testing.T) {
+	for name, size := range map[string]int{"alone in its zone": 3, "half of the pool": 2} {
+		t.Run(name, func(t *testing.T) {
+			run(t, inZones(int32(size), 8), func(w *world) {
+				w.die("p-b-1")
+				w.wait(9 * time.Minute)
+				w.equal("limit", w.limit(), "WithinLimits")
+				w.wait(5 * time.Minute)
+				w.has(size-1, size, 0)
+				w.says("MemberUnreachable", `"drain p-b-1 -n crawl"`)
+				must(proxy.Update(w.Context(), w.records, key("p-b-1"), w.records.UpdateMeta, func(p *proxy.Proxy) error {
+					p.Annotations[proxy.DrainAnnotation] = "true"
+					return nil
+				}))
+				w.wait(2 * time.Minute)
+				w.has(size, size+1, 1)
+				w.equal("limit", w.limit(), "WithinLimits")
+			})
+		})
+	}
+}
+
+func TestRepairsAndFailingProbeURLsAreNoLimit(t *testing.T) {
+	run(t, fixed(7, 10), func(w *world) {
+		w.cause(troubles{urlFails: "p-1"})
+		w.die("p-2", "p-3")
+		before := w.pool().Status.Condition(pool.Limited)
+		w.wait(20 * time.Minute)
+		w.has(6, 9, 2)
+		w.equal("Limited", w.pool().Status.Condition(pool.Limited), before)
 	})
 }
 

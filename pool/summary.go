@@ -13,17 +13,18 @@ import (
 
 // The reasons of a true condition Limited. They are stable, as are those in readiness.
 const (
-	reasonMaxInstances    = "MaxInstances"
-	reasonCreatesPerHour  = "CreatesPerHour"
-	reasonNoCapacity      = "NoCapacity"
-	reasonZoneFails       = "ZoneFails"
-	reasonTemplateFails   = "TemplateFails"
-	reasonBansPersist     = "BansPersist"
-	reasonPace            = "Pace"
-	reasonPacePersists    = "PacePersists"
-	reasonWriteFailed     = "WriteFailed"
-	reasonUnknownProvider = "UnknownProvider"
-	reasonInvalidSpec     = "InvalidSpec"
+	reasonMaxInstances      = "MaxInstances"
+	reasonCreatesPerHour    = "CreatesPerHour"
+	reasonNoCapacity        = "NoCapacity"
+	reasonZoneFails         = "ZoneFails"
+	reasonTemplateFails     = "TemplateFails"
+	reasonMemberUnreachable = "MemberUnreachable"
+	reasonBansPersist       = "BansPersist"
+	reasonPace              = "Pace"
+	reasonPacePersists      = "PacePersists"
+	reasonWriteFailed       = "WriteFailed"
+	reasonUnknownProvider   = "UnknownProvider"
+	reasonInvalidSpec       = "InvalidSpec"
 )
 
 // note is the reason and the message of a condition.
@@ -77,7 +78,7 @@ func (p *plan) worstLimit() note {
 	case failing >= 0:
 		return note{reasonTemplateFails, p.kept[failing].describe()}
 	}
-	return cmp.Or(p.providerLimit(), p.demandLimit())
+	return cmp.Or(p.providerLimit(), p.unrepaired, p.demandLimit())
 }
 
 // demandLimit says why clients get fewer members than they could use, or is zero.
@@ -148,7 +149,7 @@ func (p *plan) next() string {
 		return "replaces an unreachable member once a successor is Ready: " + p.dead[0].describe()
 	case len(p.leaving) > 0:
 		return "waits for members to leave: " + p.leaving[0].describe()
-	case unready >= 0:
+	case unready >= 0 && p.limit.reason != reasonMemberUnreachable:
 		return "waits for members to be Ready: " + p.kept[unready].describe()
 	case p.limit.reason != "":
 		return "waits: " + p.limit.text
