@@ -17,6 +17,7 @@ import (
 	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/internal/custom/stuck"
 	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -36,6 +37,9 @@ type Config struct {
 	LeasePolicy LeasePolicy
 	// MaxInstances bounds how many instances a provider may have at once, by its name. Defaults to no bound.
 	MaxInstances map[string]int
+	// Ownership returns which instances of a provider, by its name, the fleet may delete. It is called concurrently, and must not
+	// block. Give the same function to garbage collection. Defaults to the zero value for all providers.
+	Ownership func(provider string) provider.Ownership
 	// PermitCreate may refuse a new instance, as [github.com/proxyfleet/fleet/reconcile.Reconciler] describes. Pools keep their
 	// budget with it. Defaults to permitting all.
 	PermitCreate func(context.Context, *proxy.Proxy) (refusal string, err error)

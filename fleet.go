@@ -66,7 +66,7 @@ func New(c Config) (*Fleet, error) {
 		Fleet: c.Fleet, Store: c.Store, Providers: c.Providers, MaxInstances: c.MaxInstances, Hasher: reconcile.NewHasher(c.Fleet),
 		Health: f.engine, Leases: f.leases, Started: time.Now(), Intervals: c.Intervals, Logger: c.Logger,
 		Tracer: c.TracerProvider.Tracer("github.com/proxyfleet/fleet"), Recorder: c.Recorder, PermitCreate: c.PermitCreate,
-		PermitReplace: c.PermitReplace,
+		PermitReplace: c.PermitReplace, Ownership: c.Ownership,
 	}
 	f.scheduler = scheduler.New(scheduler.Config{
 		Reconciler: f.reconciler, Health: f.engine, Leases: f.leases, HealthCheck: c.HealthCheck, ExitURL: c.ExitURL,

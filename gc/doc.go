@@ -8,7 +8,7 @@
 //
 // That order does not protect against wrong records, such as an empty store or a backup restored with new UIDs. A minimum age and the
 // deletion limit do: if a sweep would delete a large part of a provider's instances, it deletes none until an operator calls
-// [Sweeper.Allow].
+// [Sweeper.Allow]. An instance of another owner is kept even then; see [Config.Ownership].
 //
 // Two providers with the same backend both list each instance, and neither deletes one that a record holds. A proxy that is declared
 // again just as a sweep deletes its old instance may adopt that instance and lose it; it then gets a new one. An instance that a

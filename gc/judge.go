@@ -10,10 +10,11 @@ import (
 
 // judge compares the instances of one provider with the records.
 type judge struct {
-	fleet    string
-	provider string
-	youngest time.Time // what was made later is too young
-	records  map[string]Held
+	fleet     string
+	provider  string
+	youngest  time.Time // what was made later is too young
+	records   map[string]Held
+	ownership provider.Ownership
 }
 
 // verdict decides whether to keep or delete an instance.
@@ -29,6 +30,8 @@ func (j judge) verdict(in provider.Instance) Verdict {
 	}
 	v.Reason, v.Key = j.claim(v)
 	switch {
+	case !j.ownership.Owns(in):
+		v.Reason = OtherOwner
 	case !v.Reason.unclaimed():
 	case in.State == provider.Terminating:
 		v.Reason = Terminating

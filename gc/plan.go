@@ -15,7 +15,7 @@ type ProviderPlan struct {
 	Provider string
 	// Err is set if the provider's list or the records could not be read. Nothing is deleted then.
 	Err error
-	// Listed is how many instances of this fleet the provider has, each counted once.
+	// Listed is how many instances of this fleet the provider has, each counted once, without those of other owners.
 	Listed int
 	// Braked reports whether the deletion limit holds back all deletions.
 	Braked bool
@@ -60,6 +60,7 @@ const (
 // The reasons to keep an instance. The last four apply to instances that no record holds.
 const (
 	OtherFleet    Reason = "OtherFleet"    // it bears the mark of another fleet
+	OtherOwner    Reason = "OtherOwner"    // it belongs to another installation with this identity
 	NoUID         Reason = "NoUID"         // it has no UID mark
 	Live          Reason = "Live"          // its record holds it
 	BeingDeleted  Reason = "BeingDeleted"  // the reconciler deletes it with its record

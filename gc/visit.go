@@ -42,10 +42,10 @@ func (v visit) plan(ctx context.Context, at time.Time, allowed int) (ProviderPla
 		p.Err = err
 		return p, err
 	}
-	j := judge{v.Fleet, v.name, at.Add(-v.MinAge), records}
+	j := judge{v.Fleet, v.name, at.Add(-v.MinAge), records, v.Ownership(v.name)}
 	p.Instances = j.verdicts(list)
 	for _, verdict := range p.Instances {
-		if verdict.Reason != OtherFleet {
+		if verdict.Reason != OtherFleet && verdict.Reason != OtherOwner {
 			p.Listed++
 		}
 	}

@@ -151,7 +151,7 @@ type Marks struct {
 	Fleet string
 	// UID is that of the proxy.
 	UID string
-	// Hash identifies the inputs from which the instance was created.
+	// Hash identifies the inputs from which the instance was created, and may name an owner; see [Ownership].
 	Hash string
 }
 

@@ -95,7 +95,7 @@ type Instance struct {
 	// Retiring is the incarnation that is replaced. It stays until the successor is Ready, so that others wait their turn.
 	Retiring string `json:"retiring,omitempty"`
 
-	// Hash is of the inputs of the last attempt. The next five outlive the instance.
+	// Hash is of the inputs of the last attempt, and may name the owner of the instance. The next five outlive the instance.
 	Hash string `json:"hash,omitempty"`
 	// Attempt counts the creates from these inputs since an instance of them ran long enough.
 	//

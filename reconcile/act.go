@@ -58,6 +58,7 @@ func (r *Reconciler) create(ctx context.Context, f *facts, st step) (newFacts bo
 	defer cancel()
 	f.instance, f.instanceErr = r.Providers[intent.Provider].Create(call, request)
 	f.createCalled, f.unusedID = true, first && r.unusedID(ctx, f)
+	r.observeOwner(f)
 	r.observeHealth(f)
 	r.logCreated(ctx, f)
 	return true, nil
@@ -117,8 +118,12 @@ func (r *Reconciler) forget(ctx context.Context, f *facts, st step) {
 }
 
 func (r *Reconciler) setFinalizer(ctx context.Context, f *facts, on bool) error {
-	if f.record.Deleting && f.skipsCleanup() {
+	switch {
+	case !f.record.Deleting:
+	case f.skipsCleanup():
 		r.instanceLog(f.record).WarnContext(ctx, "cleanup skipped: an instance may be left running")
+	case f.foreign && !f.absent():
+		r.instanceLog(f.record).WarnContext(ctx, "instance not deleted: it has another owner")
 	}
 	p := *f.record
 	p.Finalizer = on

@@ -13,7 +13,7 @@ import (
 func attemptDue(f *facts, s proxy.Status) bool {
 	last := s.Instance
 	restarted := provisioned(s).Reason == ReasonPermanentError && last.Planned.Std().Before(f.started.Truncate(time.Second))
-	return last.Hash != f.desired.hash || retryRequested(f) || restarted || !f.now.Before(last.Retry.Std())
+	return !f.desired.sameInputs(last) || retryRequested(f) || restarted || !f.now.Before(last.Retry.Std())
 }
 
 // retryRequested reports whether the retry annotation has changed since the last attempt.

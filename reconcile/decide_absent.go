@@ -101,13 +101,13 @@ func decideCreate(f *facts, s *status) step {
 func recordIntent(f *facts, s *status) {
 	last := s.Instance
 	attempt := int32(1)
-	if last.Hash == f.desired.hash && !retryRequested(f) {
+	if f.desired.sameInputs(last) && !retryRequested(f) {
 		attempt = last.Attempt + 1
 	}
 	planned := f.now.Add(f.observing) // or a slow Get would use up the deadline of each Create
 	s.clearEndpoint()
 	s.Instance = proxy.Instance{
-		Provider: f.record.Spec.Provider, ID: cmp.Or(last.ID, f.desired.id), Hash: f.desired.hash, Retiring: last.Retiring,
+		Provider: f.record.Spec.Provider, ID: cmp.Or(last.ID, f.desired.id), Hash: f.desired.request.Marks.Hash, Retiring: last.Retiring,
 		Attempt: attempt, Planned: proxy.At(planned), Asked: f.record.Annotations[proxy.RetryAnnotation],
 	}
 	s.setAccount(accountIn(f.desired.fullID(), s.Instance.ID))

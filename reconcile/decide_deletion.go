@@ -5,8 +5,8 @@ import (
 	"github.com/proxyfleet/fleet/provider"
 )
 
-// decideDeletion handles a record that is being deleted. The finalizer stays until the instance is proven absent or an operator
-// skips the cleanup; failures are retried without limit.
+// decideDeletion handles a record that is being deleted. The finalizer stays until the instance is proven absent or foreign, or an
+// operator skips the cleanup; failures are retried without limit.
 func decideDeletion(f *facts, s *status) step {
 	switch {
 	case !f.record.Finalizer:
@@ -25,10 +25,19 @@ func decideDeletion(f *facts, s *status) step {
 		return wait(f.intervals.DeletionPoll)
 	case f.instanceErr != nil:
 		return decideUnreadable(f, s)
+	}
+	return decideDelete(f, s)
+}
+
+// decideDelete handles the instance of a record that is being deleted.
+func decideDelete(f *facts, s *status) step {
+	switch {
+	case f.foreign:
+		return decideAbandon(f, s)
 	case f.instance.State == provider.Terminating:
 		return wait(f.intervals.DeletionPoll)
 	}
-	s.setIncarnation(f.instance.Incarnation)
+	s.setInstance(f.instance, f.foreign)
 	return step{action: actionDelete, after: f.intervals.DeletionPoll}
 }
 
@@ -43,6 +52,8 @@ func decideUnreadable(f *facts, s *status) step {
 		s.setNotProvisioned(ReasonPermanentError,
 			message.Join("nothing is deleted, because the instance cannot be read and its incarnation is not known", describe(err)))
 		return fail(err)
+	case f.foreign:
+		return step{action: actionRemoveFinalizer, after: f.intervals.Requeue}
 	}
 	s.setNotProvisioned(ReasonPermanentError, describe(err))
 	return step{action: actionDelete, err: err}

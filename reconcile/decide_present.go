@@ -11,12 +11,14 @@ import (
 // decidePresent handles an instance that the provider has: it is awaited, replaced, deleted or kept.
 func decidePresent(f *facts, s *status) step {
 	got := f.instance
-	s.setIncarnation(got.Incarnation)
+	s.setInstance(got, f.foreign)
 	switch {
 	case got.State == provider.Terminating:
 		return waitForTermination(f, s)
 	case got.Incarnation == "":
 		return waitForPreparation(f, s)
+	case f.foreign:
+		return decideForeign(f, s)
 	case f.external() || !f.desired.matches(got.Marks.Hash):
 		st := decideReplace(f, s)
 		st.replacing = true

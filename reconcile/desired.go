@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/mark"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -36,18 +37,23 @@ func (r *Reconciler) desiredState(p *proxy.Proxy, in proxy.Inputs) desired {
 		return d
 	}
 	d := desired{hash: r.Hasher.Hash(p.UID, spec, in)}
+	owner := r.Ownership(spec.Provider).Owner
 	d.request = provider.Request{
 		Name:  provider.Name(r.Fleet, p.UID),
-		Marks: provider.Marks{Fleet: r.Fleet, UID: p.UID, Hash: d.hash},
+		Marks: provider.Marks{Fleet: r.Fleet, UID: p.UID, Hash: mark.WithOwner(d.hash, owner)},
 		Placement: provider.Placement{Zone: spec.Placement.Zone, MachineType: spec.Placement.MachineType,
 			Image: spec.Placement.Image, DiskSizeGb: spec.Placement.DiskSizeGb},
 		Port:        int(spec.Port),
 		CloudInit:   in.CloudInit,
 		Credentials: provider.Credentials{Username: in.Username, Password: in.Password},
 	}
-	if prov := r.Providers[spec.Provider]; prov != nil {
+	switch prov := r.Providers[spec.Provider]; {
+	case owner != "" && !mark.ValidOwner(owner): // the fleet could never delete such an instance
+		d.err = &provider.Error{Op: "plan", Class: provider.ErrPermanent,
+			Err: fmt.Errorf("the Owner of the Ownership must be 16 random lower-case hexadecimal digits, not %q", owner)}
+	case prov != nil:
 		d.id, d.err = prov.Plan(d.request)
-	} else {
+	default:
 		d.err = &provider.Error{Op: "plan", Class: provider.ErrPermanent, Reason: ReasonUnknownProvider,
 			Err: fmt.Errorf("no provider %q is configured", spec.Provider)}
 	}
@@ -59,6 +65,9 @@ func (d *desired) fullID() string { return proxy.Instance{Account: d.account, ID
 
 // matches reports whether an instance with that hash mark fulfils the spec; see [Hasher.Matches].
 func (d *desired) matches(mark string) bool { return markMatches(mark, d.hash) }
+
+// sameInputs reports whether an attempt was made from the desired inputs.
+func (d *desired) sameInputs(attempt proxy.Instance) bool { return mark.Hash(attempt.Hash) == d.hash }
 
 // Difference is how a proxy differs from its desired state.
 type Difference struct {

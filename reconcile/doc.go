@@ -30,6 +30,7 @@
 //   - Delete targets an incarnation, the backend's own ID of an instance, so a late call cannot remove a successor with the same name.
 //   - The status determines an instance's provider and account, regardless of the spec or configuration.
 //   - Instances are labeled with a hash of their inputs, so any process can tell whether they match the spec.
+//   - An instance of another owner is never deleted; see [provider.Ownership]. If it cannot serve, its proxy reports NameTaken.
 //   - An edit that cannot be applied never triggers a replacement. The old instance keeps serving.
 //   - Replacement is gradual. A fifth of a provider's proxies (at least one) are replaced at a time. The rollout waits for successors to
 //     be Ready, so a bad edit stalls it.

@@ -25,6 +25,7 @@ type facts struct {
 	delays        provider.Delays
 	instance      provider.Instance // the answer to Get or Create
 	instanceErr   error             // their error, or errNotAsked
+	foreign       bool              // the instance has another owner; without an answer, the one in the status has
 	ended         bool              // see Snapshot.Ended
 	fullID        string            // the value for proxy.InstanceIDAnnotation
 
@@ -62,6 +63,15 @@ func (f *facts) settled() bool { return !f.now.Before(f.settlesAt()) }
 func (f *facts) settlesAt() time.Time {
 	return f.record.Status.Instance.Planned.Std().Add(f.delays.Settle)
 }
+
+// recorded reports whether the provider has answered with the incarnation in the status.
+func (f *facts) recorded() bool {
+	return f.instance.Incarnation == f.record.Status.Instance.Incarnation
+}
+
+// mayAbandon reports whether the record may give up the ID of its foreign instance. An answer that the status does not confirm may
+// be stale, and hide an instance of this fleet.
+func (f *facts) mayAbandon() bool { return f.recorded() || f.settled() }
 
 // sameID reports whether the spec asks for the provider, account and ID of the last attempt.
 func (f *facts) sameID() bool {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/proxyfleet/fleet/internal/mark"
 	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/secret"
 )
@@ -57,13 +58,16 @@ func (h *Hasher) Hash(uid string, spec proxy.Spec, in proxy.Inputs) string {
 		h.stretch(uid, in.CloudInit, in.Username, in.Password)})
 }
 
-// Matches reports whether an instance with that mark was made from these inputs. A mark of a version that a later release
-// introduced cannot be compared and counts as matching: a downgrade must replace nothing.
+// Matches reports whether an instance with that mark was made from these inputs, whatever its owner. A mark of a form that a later
+// release introduced cannot be compared and counts as matching: a downgrade must replace nothing.
 func (h *Hasher) Matches(mark, uid string, spec proxy.Spec, in proxy.Inputs) bool {
 	return markMatches(mark, h.Hash(uid, spec, in))
 }
 
-func markMatches(mark, hash string) bool { return mark == hash || newer(mark) }
+func markMatches(got, want string) bool {
+	got = mark.Hash(got)
+	return got == want || newer(got)
+}
 
 // newer reports whether a mark is v<number>- with a number above this release's.
 func newer(mark string) bool {

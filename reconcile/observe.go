@@ -30,6 +30,7 @@ func (r *Reconciler) observe(ctx context.Context, s Snapshot) *facts {
 	if needsInstance(f) {
 		r.observeInstance(ctx, f, prov)
 	}
+	r.observeOwner(f)
 	r.observeHealth(f) // last, because the provider may take long
 	f.canceled, f.observing = ctx.Err() != nil, time.Since(f.now)
 	return f
@@ -63,6 +64,16 @@ func (r *Reconciler) observeInstance(ctx context.Context, f *facts, prov provide
 	if f.instanceErr == nil && provider.Completes(f.instance.ID, f.record.Status.Instance.ID) {
 		f.fullID = f.instance.ID
 	}
+}
+
+// observeOwner finds out whether the newest instance that is known is foreign.
+func (r *Reconciler) observeOwner(f *facts) {
+	in := f.instance
+	if f.instanceErr != nil {
+		known := f.record.Status.Instance
+		in = provider.Instance{ID: known.FullID(), Incarnation: known.Incarnation, Marks: provider.Marks{Fleet: r.Fleet, UID: f.record.UID, Hash: known.Hash}}
+	}
+	f.foreign = f.record.Status.Instance.ID != "" && in.Incarnation != "" && !r.Ownership(providerName(f.record)).Owns(in)
 }
 
 // unusedID reports whether the first Create for an ID has certainly created nothing, and Get cannot ask about that ID either, as in a

@@ -42,6 +42,9 @@ type Reconciler struct {
 	Store proxy.Store
 	// Providers are the configured providers, by name. Defaults to none.
 	Providers map[string]provider.Provider
+	// Ownership returns which instances of a provider, by its name, the fleet may delete. It is called concurrently, and must not
+	// block. Defaults to the zero value for all providers.
+	Ownership func(provider string) provider.Ownership
 	// MaxInstances limits the instances of a provider, by its name. Defaults to no limit.
 	MaxInstances map[string]int
 	// PermitCreate is called before an instance is created, concurrently for different proxies. A refusal is shown in the status,
@@ -86,6 +89,9 @@ func (r *Reconciler) setDefaults() {
 	r.Intervals = r.Intervals.WithDefaults()
 	if r.Hasher == nil {
 		r.Hasher = NewHasher(r.Fleet)
+	}
+	if r.Ownership == nil {
+		r.Ownership = func(string) provider.Ownership { return provider.Ownership{} }
 	}
 	if r.Logger == nil {
 		r.Logger = slog.New(slog.DiscardHandler)

@@ -1,11 +1,13 @@
 package reconcile
 
 import (
+	"cmp"
 	"errors"
 	"regexp"
 	"time"
 
 	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/internal/mark"
 	"github.com/proxyfleet/fleet/internal/text/message"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
@@ -100,6 +102,19 @@ func (s *status) setAccount(account string) {
 		planned = s.Instance.Planned
 	}
 	s.Instance.Account, s.Instance.AccountPlanned = account, planned
+}
+
+// setInstance records the incarnation and the owner of an instance. The owner decides about a deletion if the provider cannot be
+// read, and a record without one passes its instance on to a fleet that becomes exclusive.
+func (s *status) setInstance(in provider.Instance, foreign bool) {
+	s.setIncarnation(in.Incarnation)
+	switch {
+	case in.Incarnation == "":
+	case foreign:
+		s.Instance.Hash = mark.WithOwner(s.Instance.Hash, cmp.Or(in.Marks.Owner(), mark.UnknownOwner))
+	default:
+		s.Instance.Hash = mark.WithOwner(s.Instance.Hash, in.Marks.Owner())
+	}
 }
 
 // setIncarnation records the current incarnation. A successor inherits neither address nor health.

@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/proxyfleet/fleet/internal/mark"
 	"github.com/proxyfleet/fleet/provider"
 )
 
@@ -88,7 +89,7 @@ func (p *pods) Create(ctx context.Context, r provider.Request) (provider.Instanc
 		return provider.Instance{}, failure(ctx, op, err)
 	}
 	// A pod with another hash needs other secrets. The reconciler replaces it.
-	if gated(pod) && pod.DeletionTimestamp == nil && marksOf(pod).Hash == r.Marks.Hash {
+	if gated(pod) && pod.DeletionTimestamp == nil && mark.Hash(marksOf(pod).Hash) == mark.Hash(r.Marks.Hash) {
 		if pod, err = p.finish(ctx, op, r, pod); err != nil {
 			return provider.Instance{}, err
 		}
