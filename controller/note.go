@@ -2,15 +2,29 @@ package controller
 
 import "context"
 
-// noteKey is the key of the note in the Secret of a [Handover].
-const noteKey = "note"
+// The keys of the texts in the Secret of a [Handover].
+const (
+	noteKey   = "note"
+	ownersKey = "owners"
+)
 
 // AmendNote changes a text that stays in the Secret beside the messages, so that it outlasts a leader that is killed. The service
 // keeps the counts of byte limits there. It calls change again after a conflict. Unlike Take and Put it may be called at any time.
 func (h *Handover) AmendNote(ctx context.Context, change func(old string) (string, error)) error {
+	return h.amend(ctx, noteKey, change)
+}
+
+// AmendOwners is [Handover.AmendNote] for a second text, in which the service keeps the owners of an exclusive fleet.
+func (h *Handover) AmendOwners(ctx context.Context, change func(old string) (string, error)) error {
+	return h.amend(ctx, ownersKey, change)
+}
+
+func (h *Handover) amend(ctx context.Context, key string, change func(string) (string, error)) error {
 	return h.edit(ctx, func(data map[string][]byte) error {
-		text, err := change(string(data[noteKey]))
-		data[noteKey] = []byte(text)
+		text, err := change(string(data[key]))
+		if text != string(data[key]) {
+			data[key] = []byte(text)
+		}
 		return err
 	})
 }

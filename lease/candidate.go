@@ -11,7 +11,7 @@ import (
 
 // Candidate is a proxy as the owner of a [Memory] describes it.
 type Candidate struct {
-	// Key names the proxy within the store; the fleet uses namespace/name. It must not begin with "@exit/" or "@pace/", or be "@note".
+	// Key names the proxy within the store; the fleet uses namespace/name. It must not begin with "@exit/" or "@pace/", or be "@note" or "@owners".
 	Key string
 	// Incarnation distinguishes successive instances with the same key. A new one deletes the cooldowns that belong to no exit, and
 	// leases on the old one cannot be renewed. They count towards MaxLeases until they end, because the new instance may have the

@@ -7,13 +7,6 @@ import (
 	"time"
 )
 
-const (
-	// noteKey is Record.Key for the note of the store's owner. Like a learned pace, it has the form of a cooldown that has opened.
-	noteKey = "@note"
-	// noteTTL is for how long an earlier release keeps that record.
-	noteTTL = 31 * 24 * time.Hour
-)
-
 // Set adds a proxy or updates it. Its open leases keep the endpoint that they were granted with.
 func (m *Memory) Set(c Candidate) {
 	m.mu.Lock()
@@ -210,29 +203,4 @@ func (m *Memory) clearCooldowns(f CooldownFilter) int {
 		m.throttle.adjust(now)
 	}
 	return before - m.cooldowns.active
-}
-
-// AmendNote changes a short text that the store keeps in its [Log] for its owner, and waits until the change is durable. The
-// service keeps the counts of byte limits there. The text is empty at first. change must not call the store; its error leaves the
-// text as it is. After any other error the change may still become durable.
-func (m *Memory) AmendNote(ctx context.Context, change func(old string) (string, error)) error {
-	if err := m.awaitLog(ctx); err != nil {
-		return err
-	}
-	if err := m.amendNote(change); err != nil {
-		return err
-	}
-	return m.sync(ctx, 0)
-}
-
-func (m *Memory) amendNote(change func(string) (string, error)) error {
-	m.mu.Lock()
-	defer m.unlock()
-	now := m.advance()
-	text, err := change(m.note)
-	if err == nil && text != m.note {
-		m.note = text
-		m.log.add(Record{Key: noteKey, Incarnation: text, Opened: true, Until: now, Window: noteTTL, Change: now.Add(noteTTL)})
-	}
-	return err
 }

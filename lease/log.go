@@ -52,8 +52,8 @@ type Record struct {
 
 	// Key and Incarnation identify the proxy. In the cooldown of an exit, Key is "@exit/" followed by the exit, and Incarnation is
 	// the key of the proxy that was reported. A learned pace has the form of a cooldown that is Opened, with a Key that begins with
-	// "@pace/", and also uses Expires, TTL and Place. So has the text of [Memory.AmendNote], with the Key "@note" and the text as
-	// Incarnation.
+	// "@pace/", and also uses Expires, TTL and Place. So have the texts of [Memory.AmendNote] and [Memory.AmendOwners], with the Keys
+	// "@note" and "@owners", and the text as Incarnation.
 	Key, Incarnation string
 	// Target is that of a lease or of a cooldown.
 	Target string

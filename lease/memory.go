@@ -74,7 +74,7 @@ type Memory struct {
 	demand    demandTable
 	closures  closureList
 	unset     unsetFields
-	note      string // see AmendNote
+	notes     notes
 	stalls    []Stall
 	log       logBuffer
 

@@ -27,8 +27,8 @@ func (m *Memory) restore() error {
 			leases = append(leases, r)
 		case r.Session != "":
 			m.sessions.restore(r, now)
-		case r.Key == noteKey:
-			m.note = r.Incarnation
+		case isNote(r.Key):
+			m.notes.set(r.Key, r.Incarnation)
 		case strings.HasPrefix(r.Key, pacePrefix):
 			paces = append(paces, r)
 		default:

@@ -63,6 +63,7 @@ type Store struct {
 	journal *journal
 	pools   *pool.Memory
 	fleet   string
+	owners  owners
 }
 
 // Open opens or creates the file, and locks it against other processes until [Store.Close].
@@ -99,9 +100,13 @@ func open(cfg Config) (*Store, error) {
 // load makes a store of an open file.
 func load(db *bbolt.DB, cfg Config) (*Store, error) {
 	s := &Store{journal: &journal{update: db.Update, view: db.View, close: db.Close, ended: make(chan struct{})}}
+	instances := 0
 	err := boltfile.Guard(func() error {
 		return db.View(func(tx *bbolt.Tx) (err error) {
 			if s.fleet, err = readHeader(tx); err != nil {
+				return err
+			}
+			if s.owners.text, err = readOwners(tx); err != nil {
 				return err
 			}
 			if err := s.loadPools(tx); err != nil {
@@ -110,6 +115,9 @@ func load(db *bbolt.DB, cfg Config) (*Store, error) {
 			s.Memory = proxy.NewMemory(proxy.MemoryConfig{Fleet: s.fleet, Secrets: cfg.Secrets, Journal: s.journal})
 			s.journal.resident = boltfile.NewResident(tx) // reads are answered from Memory
 			return readRecords(tx, func(r *proxy.Record) {
+				if r.Status.Instance.ID != "" {
+					instances++
+				}
 				s.Restore(r)
 				s.journal.resident.Read(tx)
 			})
@@ -119,10 +127,18 @@ func load(db *bbolt.DB, cfg Config) (*Store, error) {
 	case err != nil:
 		return nil, err
 	case cfg.Fleet != "" && cfg.Fleet != s.fleet:
-		return nil, invalid.Mark(fmt.Errorf("belongs to fleet %q, not to the declared %q: declare the one that it belongs to, or name another file",
-			s.fleet, cfg.Fleet))
+		return nil, invalid.Mark(otherFleet(s.fleet, cfg.Fleet, instances))
 	}
 	return s, nil
+}
+
+// otherFleet returns the error for a file of another fleet. It advises another file only if that would leave no instance behind.
+func otherFleet(stored, declared string, instances int) error {
+	remedy := "declare the one that it belongs to, or name another file"
+	if instances > 0 {
+		remedy = fmt.Sprintf("declare the fleetID %q again, because only that finds its instances (%d); to change the ID, first delete them with down", stored, instances)
+	}
+	return fmt.Errorf("belongs to fleet %q, not to the declared %q: %s", stored, declared, remedy)
 }
 
 // Fleet returns the identity of the fleet that the file belongs to.
