@@ -29,6 +29,7 @@ func (c *Controller) act(ctx context.Context, f *facts, d decision, s *state) er
 		w.try(ctx, "member deleted", m.Name, func() error { return c.cfg.Members.DeleteUnchanged(ctx, m.Proxy) }, "openLeases", m.load.Open)
 	}
 	for _, m := range d.drain {
+		s.finder.noteDrain(m)
 		w.try(ctx, "member draining", m.Name, func() error {
 			err := c.drain(ctx, f, m)
 			if m.refused && errors.Is(err, proxy.ErrConflict) {

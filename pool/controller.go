@@ -39,6 +39,9 @@ type Config struct {
 	Unreachable func(*proxy.Proxy) (first, last time.Time)
 	// RepairAfter is how long a member must be unreachable to be replaced. Defaults to 10m.
 	RepairAfter time.Duration
+	// Inventory lets a pool count and avoid foreign instances. If Members has the method UID of [proxy.Memory], the pool also takes
+	// back its instances that have no record. Defaults to none.
+	Inventory Inventory
 	// Logger gets a line for each change of a member, and for each limit. Defaults to none.
 	Logger *slog.Logger
 }
@@ -68,6 +71,7 @@ type state struct {
 	failure string          // of the last pass
 	retryAt time.Time
 	creates failures
+	finder  finder
 }
 
 // New returns a controller. The fleet must call its [Controller.PermitCreate] and [Controller.PermitReplace].

@@ -28,16 +28,17 @@ type plan struct {
 	decision
 	kept, due, parked, dead, stranded, leaving []*member
 
-	zones  zones
-	budget int // the creates that are left, after those that members still need
-	limit  note
+	zones     zones
+	budget    int // the creates that are left, after those that members still need
+	limit     note
+	takenBack map[string]bool // the names in create that have an instance
 
 	unrepaired note // a limit that those on growth take precedence over
 }
 
 // decide returns the next step for a pool. It is pure.
 func decide(f *facts) decision {
-	p := &plan{facts: f, decision: decision{status: f.pool.Status.Clone()}}
+	p := &plan{facts: f, decision: decision{status: f.pool.Status.Clone()}, takenBack: map[string]bool{}}
 	p.prove()
 	p.dropReservations()
 	p.classify()
@@ -49,6 +50,7 @@ func decide(f *facts) decision {
 	case f.invalid == nil && !f.spec.Paused:
 		p.status.Desired = min(max(int(*f.spec.Replicas), f.need.members), int(f.spec.MaxInstances))
 		p.deleteDrained()
+		p.releaseForeign()
 		p.markDead()
 		p.surveyZones()
 		p.markBanned()
@@ -81,6 +83,8 @@ func (p *plan) classify() {
 			continue
 		case !p.fits(m, withCheck):
 			m.due = causeTemplate
+		case m.nameTaken() && (m.listed.Stopped || !p.mayBeCopy()):
+			m.due = causeOwner
 		case m.expired(p.now) && !onTrial: // a template that never gets Ready costs one machine
 			m.due = causeAge
 		}
@@ -144,27 +148,40 @@ func (p *plan) retire(m *member, cause string) {
 	p.noteRetired(m)
 }
 
-// wanted returns how many members to add: the missing ones, and successors for a fifth of the pool. A template gets one member
-// until that is Ready.
-func (p *plan) wanted() int {
+// missing returns how many members the pool lacks, with successors for a fifth of it.
+func (p *plan) missing() int {
 	desired := p.status.Desired
 	pinned := count(p.due, func(m *member) bool { return m.pinned })
-	n := desired - len(p.kept) - max(pinned, len(p.due)-max(1, desired/5))
-	if p.onTrial() {
-		n = min(n, 1-count(p.active(), (*member).current))
-	}
-	return n - len(p.unseen) - count(p.stranded, (*member).accepted)
+	return desired - len(p.kept) - max(pinned, len(p.due)-max(1, desired/5)) - p.expected()
 }
 
+// wanted returns how many members to add. A template gets one member until that is Ready.
+func (p *plan) wanted() int {
+	if p.onTrial() {
+		return min(p.missing(), 1-count(p.active(), (*member).current)-p.expected())
+	}
+	return p.missing()
+}
+
+// expected returns how many members may turn out to exist beside the active ones.
+func (p *plan) expected() int { return len(p.unseen) + count(p.stranded, (*member).accepted) }
+
 // room returns how many places of MaxInstances are free.
-func (p *plan) room() int { return int(p.spec.MaxInstances) - len(p.members) - len(p.unseen) }
+func (p *plan) room() int { return p.freeRecords() - p.foreignPlaces() }
+
+func (p *plan) freeRecords() int { return int(p.spec.MaxInstances) - len(p.members) - len(p.unseen) }
 
 // grow adds the wanted members, as far as the limits allow.
 func (p *plan) grow() {
 	if len(p.stranded) > 0 {
 		p.limit = p.outageLimit()
 	}
-	for range p.wanted() {
+	if p.unlisted {
+		return
+	}
+	p.takeBack()
+	unusable, room := p.unusableNames(), p.room()
+	for range p.wanted() - len(p.create) {
 		switch z := p.zones.choose(); {
 		case len(p.create) >= p.budget:
 			p.limit = p.budgetLimit()
@@ -172,24 +189,24 @@ func (p *plan) grow() {
 		case z == nil:
 			p.limit = cmp.Or(p.outageLimit(), note{reasonNoCapacity, "no zone has capacity"})
 			return
-		case len(p.create) >= p.room():
+		case len(p.create) >= room:
 			p.makeRoom()
 			return
 		default:
-			p.create = append(p.create, z.place(p.taken))
+			p.create = append(p.create, z.place(unusable))
 		}
 	}
 }
 
 // makeRoom drains one due member of a full pool, once the previous replacement has ended. It skips banned members, because the
-// backend could give the successor the address that has just come free.
+// backend could give the successor the address that has just come free, and foreign ones, whose places would not come free.
 func (p *plan) makeRoom() {
 	if len(p.create)+len(p.stranded) > 0 || count(p.kept, (*member).starting) > 0 {
 		return
 	}
-	p.limit = cmp.Or(p.providerLimit(), p.roomLimit())
+	p.limit = cmp.Or(p.providerLimit(), p.foreignLimit(), p.roomLimit())
 	slices.SortFunc(p.due, leavesBefore)
-	i := slices.IndexFunc(p.due, func(m *member) bool { return m.due != causeBan && !m.pinned })
+	i := slices.IndexFunc(p.due, func(m *member) bool { return m.due != causeBan && !m.pinned && !m.listed.Foreign })
 	if i < 0 || len(p.leaving)+len(p.unseen) > 0 {
 		return
 	}

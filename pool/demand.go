@@ -73,7 +73,7 @@ const (
 )
 
 func growthOf(f *facts) growth {
-	room := int(f.spec.MaxInstances) - len(f.members)
+	room := int(f.spec.MaxInstances) - len(f.members) - count(f.unrecorded, func(u unrecorded) bool { return u.takesPlace() && !u.matches })
 	switch {
 	case slices.ContainsFunc(f.members, func(m member) bool { return m.coming(f.now) }):
 		return possible
@@ -89,6 +89,6 @@ func growthOf(f *facts) growth {
 
 // canGrow reports whether more members of a pool may soon be Ready.
 func canGrow(p *Pool, g growth) bool {
-	blocked := []string{reasonNoCapacity, reasonZoneFails, reasonCreatesPerHour, reasonTemplateFails, reasonWriteFailed}
+	blocked := []string{reasonNoCapacity, reasonZoneFails, reasonCreatesPerHour, reasonTemplateFails, reasonNameTaken, reasonWriteFailed}
 	return g == possible && p.Status.Ready < int(p.Spec.MaxInstances) && !slices.Contains(blocked, p.Status.Condition(Limited).Reason)
 }

@@ -74,6 +74,15 @@
 // # Restarts
 //
 // After a restart or a change of leader, a pool keeps its size for one Settle, and measures the pages anew. A drain that began earlier
-// lasts its full time, because leases may have been lost. If the records are lost, new members adopt the instances of the same names,
-// and garbage collection deletes the others.
+// lasts its full time, because leases may have been lost.
+//
+// # Existing instances
+//
+// With an [Inventory], a pool takes back an instance that has no record, has the name of a member and matches the template, in place
+// of one that it would create. Garbage collection deletes the others. A foreign instance is used likewise, but never deleted:
+//
+//   - If it stops, lacks an edit or is due, its member leaves, and successors skip its name. Until a restart, the pool does not take
+//     back one that was drained, banned, unreachable or too old.
+//   - It counts towards MaxInstances while it runs.
+//   - A pool that has never had a Ready member creates nothing beside foreign instances with other settings, and reports NameTaken.
 package pool

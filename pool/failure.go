@@ -21,7 +21,6 @@ const (
 const (
 	reasonProvisioning   = "Provisioning"
 	reasonDeleting       = "Deleting"
-	reasonNameTaken      = "NameTaken"
 	reasonProviderError  = "ProviderError"
 	reasonPermanentError = "PermanentError"
 )

@@ -27,6 +27,7 @@ type member struct {
 
 	failure     failure // of its creates
 	unreachable period
+	listed      Instance // zero unless the inventory has its instance
 
 	// decide sets these in its copy.
 	due     string    // why it is to be replaced, or ""
@@ -48,6 +49,7 @@ const (
 	causeCapacity    = "capacity"
 	causeZone        = "zone"
 	causeUnreachable = "unreachable"
+	causeOwner       = "owner"
 	causeAnnotation  = "annotation"
 )
 

@@ -28,6 +28,9 @@ type facts struct {
 	repairAfter time.Duration
 	zoneErrors  map[string]string // see failures.zones
 
+	unlisted   bool         // the inventory awaits the first list of the template's provider
+	unrecorded []unrecorded // sorted by name
+
 	// confirm adds these.
 	taken  map[string]bool // the names that new members cannot have
 	unseen map[string]bool // by UID: records that have the name or the reservation of a member, and that the cache lacks
@@ -61,6 +64,7 @@ func (c *Controller) observe(ctx context.Context, p *Pool, s *state, r requests)
 	if f.members, err = c.readMembers(ctx, f, s); err != nil {
 		return nil, err
 	}
+	s.finder.observe(ctx, c.cfg, f)
 	if f.spec.Demand != nil && f.invalid == nil {
 		f.need = s.measureNeed(f, r)
 	} else {
@@ -87,6 +91,7 @@ func (c *Controller) confirm(ctx context.Context, f *facts, s *state) error {
 	if slices.ContainsFunc(f.members, func(m member) bool { return live[m.UID].Key != m.Key || live[m.UID].Deleting != m.Deleting }) {
 		return proxy.ErrConflict
 	}
+	s.finder.observe(ctx, c.cfg, f)
 	for _, m := range f.members {
 		f.taken[m.Name] = true
 		delete(f.unseen, m.UID)

@@ -29,7 +29,7 @@ func (p *plan) progress() (proxy.ConditionType, note) {
 	case p.invalid != nil:
 		return conditionStalled, p.limit
 	case failed >= 0:
-		return conditionStalled, note{reasonTemplateFails, p.kept[failed].describe()}
+		return conditionStalled, p.kept[failed].failureNote()
 	case p.spec.Paused && p.awaitsResumption():
 		return conditionReconciling, note{"Paused", "the members differ from the spec, and the pool is paused"}
 	case outdated+len(p.update) > 0:

@@ -19,6 +19,7 @@ const (
 	reasonZoneFails         = "ZoneFails"
 	reasonTemplateFails     = "TemplateFails"
 	reasonMemberUnreachable = "MemberUnreachable"
+	reasonNameTaken         = "NameTaken" // providers and the reconciler give it too
 	reasonBansPersist       = "BansPersist"
 	reasonPace              = "Pace"
 	reasonPacePersists      = "PacePersists"
@@ -76,7 +77,7 @@ func (p *plan) worstLimit() note {
 	case slices.ContainsFunc(p.kept, (*member).awaitsBudget):
 		return p.budgetLimit()
 	case failing >= 0:
-		return note{reasonTemplateFails, p.kept[failing].describe()}
+		return p.kept[failing].failureNote()
 	}
 	return cmp.Or(p.providerLimit(), p.unrepaired, p.demandLimit())
 }
@@ -160,6 +161,8 @@ func (p *plan) next() string {
 // outlook is next for a pool without a change under way.
 func (p *plan) outlook() string {
 	switch d := p.spec.Demand; {
+	case p.unlisted && len(p.kept) < p.status.Desired:
+		return "looks for existing instances"
 	case len(p.kept) > p.status.Desired:
 		return fmt.Sprintf("shrinks when members reach their minAge of %v", p.spec.MinAge)
 	case d != nil && p.status.Desired > int(*p.spec.Replicas):
@@ -184,6 +187,14 @@ func (m *member) failed(now time.Time) bool {
 func (m *member) unresolved() bool {
 	resolved, _ := m.Status.Condition(proxy.Resolved)
 	return resolved.Status == proxy.False
+}
+
+// failureNote returns the reason and the message of a pool with this failing member.
+func (m *member) failureNote() note {
+	if m.nameTaken() {
+		return note{reasonNameTaken, m.describe()}
+	}
+	return note{reasonTemplateFails, m.describe()}
 }
 
 // describe says why a member cannot be leased.

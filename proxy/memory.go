@@ -131,6 +131,9 @@ func (m *Memory) Inputs(ctx context.Context, p *Proxy) (Inputs, error) {
 	return Resolve(ctx, m.cfg.Secrets, p.Namespace, p.Spec)
 }
 
+// UID returns the UID that a record with that key has or would get.
+func (m *Memory) UID(k Key) string { return uid(m.cfg.Fleet, k) }
+
 // Put declares a proxy or changes its declaration.
 func (m *Memory) Put(ctx context.Context, k Key, d Declaration, source string) (*Proxy, error) {
 	if err := errors.Join(ValidateKey(k), Validate(d.Spec)); err != nil {

@@ -1,0 +1,87 @@
+package pool
+
+import (
+	"slices"
+
+	"github.com/proxyfleet/fleet/internal/mark"
+	"github.com/proxyfleet/fleet/internal/text/message"
+)
+
+// This file has the decisions about instances that the pool has not created. A new member gets the instance that has its name.
+
+// takeBack adds members for existing instances, in place of those that the pool would create. They cost nothing, so a template on
+// trial gets all of them.
+func (p *plan) takeBack() {
+	p.take(p.missing(), func(u unrecorded) bool { return u.matches })
+	if p.mayBeCopy() { // the member reports NameTaken, and keeps the pool from buying a second set
+		p.take(p.wanted(), func(u unrecorded) bool { return u.available && u.Foreign })
+	}
+}
+
+// mayBeCopy reports whether the pool has never had a Ready member.
+func (p *plan) mayBeCopy() bool { return p.status.Proven == "" }
+
+// take adds members for suitable instances, from the emptiest zones, until n are planned.
+func (p *plan) take(n int, suits func(unrecorded) bool) {
+	in := map[string][]unrecorded{}
+	for _, u := range p.unrecorded {
+		if suits(u) && !p.taken[u.name] && !p.takenBack[u.name] {
+			in[u.zone] = append(in[u.zone], u)
+		}
+	}
+	for len(p.create) < min(n, p.budget, p.freeRecords()) {
+		offering := slices.DeleteFunc(slices.Clone(p.zones), func(z *zone) bool { return z.closed || len(in[z.Zone]) == 0 })
+		if len(offering) == 0 {
+			return
+		}
+		z := slices.MinFunc(offering, func(a, b *zone) int { return a.kept - b.kept })
+		z.kept++
+		u := in[z.Zone][0]
+		in[z.Zone] = in[z.Zone][1:]
+		p.takenBack[u.name] = true
+		p.create = append(p.create, u.placement)
+	}
+}
+
+// unusableNames returns the names that a member with a new instance cannot have.
+func (p *plan) unusableNames() map[string]bool {
+	names := map[string]bool{}
+	for _, u := range p.unrecorded {
+		names[u.name] = u.Foreign || p.takenBack[u.name]
+	}
+	for name := range p.taken {
+		names[name] = true
+	}
+	return names
+}
+
+// foreignPlaces returns how many places of MaxInstances are taken by foreign instances without a member.
+func (p *plan) foreignPlaces() int {
+	return count(p.unrecorded, func(u unrecorded) bool { return u.takesPlace() && !p.takenBack[u.name] })
+}
+
+// nameTaken reports whether the member needs a new instance, and a foreign one has its name.
+func (m *member) nameTaken() bool {
+	return m.listed.Foreign && message.HasReason(m.provisioned().Message, reasonNameTaken)
+}
+
+// releaseForeign drains the members whose foreign instances do not serve, so that successors get other names.
+func (p *plan) releaseForeign() {
+	p.due = slices.DeleteFunc(p.due, func(m *member) bool {
+		if !m.nameTaken() || m.running() {
+			return false
+		}
+		p.retire(m, causeOwner)
+		return true
+	})
+}
+
+// foreignLimit is the limit of a full pool that foreign instances keep from making room. It is zero if there are none.
+func (p *plan) foreignLimit() note {
+	n := p.foreignPlaces() + count(p.active(), func(m *member) bool { return m.listed.Foreign })
+	if n == 0 {
+		return note{}
+	}
+	return notef(reasonMaxInstances, "all %d places of maxInstances are taken, %d by instances of another owner, which are never deleted: %s",
+		p.spec.MaxInstances, n, mark.Remedies)
+}
