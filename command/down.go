@@ -19,12 +19,14 @@ import (
 	"github.com/proxyfleet/fleet/internal/text/message"
 	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/service"
+	"github.com/proxyfleet/fleet/store/bolt"
 )
 
 const downHelp = `down deletes the VMs, pods and other instances in the state file, after listing them and asking for confirmation. Stop the
 server first. Byte counts, bans and the CA stay, and the next run builds the fleet anew.
 
-It exits with 0 only if no instance is left. Other instances with the same fleetID are named, but never deleted. If a host
+It exits with 0 only if no instance is left. Instances with the same fleetID that have another owner or no record are named,
+and deleted only with --adopt, which needs no state file. If a host
 is down, it deletes the rest, keeps that host's records, and fails at most a minute after --timeout. It is safe to
 interrupt and repeat. Confirming that a new instance is gone can take five minutes.
 
@@ -32,7 +34,7 @@ For a fleet that runs with --kubernetes, delete its objects instead.`
 
 func newDown(types map[string]ProviderType) *cobra.Command {
 	var d documents
-	var yes bool
+	var yes, adopt bool
 	var timeout time.Duration
 	cmd := &cobra.Command{
 		Use:        "down -f FILE... [flags]",
@@ -46,6 +48,7 @@ func newDown(types map[string]ProviderType) *cobra.Command {
 	flags.StringArrayVarP(&d.files, "file", "f", nil, "read the providers from the manifests in `FILE`; may be repeated")
 	flags.StringVar(&d.state, "state", "", "state `FILE` (default: the first -f file, with the extension .db)")
 	flags.BoolVar(&yes, "yes", false, "delete without asking")
+	flags.BoolVar(&adopt, "adopt", false, "also delete the instances with this fleetID that have another owner or no record; only if their state is gone for good")
 	cli.DurationVar(flags, &timeout, "timeout", 10*time.Minute, "how long to wait for the deletions")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if len(d.files) == 0 {
@@ -64,15 +67,35 @@ func newDown(types map[string]ProviderType) *cobra.Command {
 		}
 		c := service.Config{
 			Documents: service.Documents{Sources: d.sources(), Loaded: set},
-			StateFile: d.statePath(), ProviderDir: d.providerDir(), ProviderTypes: constructors(types),
+			StateFile: d.statePath(), ProviderDir: d.providerDir(), ProviderTypes: constructors(types), Adopt: adopt,
 		}
 		if err := service.Down(ctx, c, service.DownOptions{Confirm: confirm, Progress: report.progress, Timeout: timeout}); err != nil {
 			return cli.Interrupted(ctx, err)
+		}
+		if err := d.checkFormerID(ctx, configuration(set).FleetID); err != nil {
+			return err
 		}
 		fmt.Fprintln(report.out, "No instance is left.")
 		return nil
 	}
 	return cmd
+}
+
+// checkFormerID returns an error if --state bypasses the default state file of the manifests, and that has instances under another
+// fleetID. No provider lists those after an edit of the ID.
+func (d *documents) checkFormerID(ctx context.Context, declared string) (err error) {
+	path := (&documents{files: d.files}).statePath()
+	if path == d.statePath() || declared == "" {
+		return nil
+	}
+	_ = stateCheck{path: path}.read(ctx, func(state *bolt.Store) error { // a file that cannot be read is not the one that was asked for
+		if former := state.Fleet(); former != declared && recordsInstances(ctx, state) {
+			err = fmt.Errorf("no instance has the fleetID %q, but the state file %s records instances of the fleetID %q, which may keep running: "+
+				"declare that ID again, and run down without --state", declared, path, former)
+		}
+		return nil
+	})
+	return err
 }
 
 // askToDelete returns nil if the user consents. A read cannot be canceled, so after the end of ctx it lasts until the input ends.
@@ -111,7 +134,11 @@ func (r *downReport) list(records []*proxy.Proxy) error {
 	fmt.Fprintln(w, "PROXY\tPROVIDER\tINSTANCE\tADDRESS")
 	for _, p := range records {
 		in := p.Status.Instance
-		fmt.Fprintf(w, "%v\t%s\t%s\t%s\n", p.Key, in.Provider, cli.Printable(in.FullID()), cli.Printable(cmp.Or(in.Host, "-")))
+		name := "-"
+		if p.Namespace != "" {
+			name = p.Key.String()
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", name, in.Provider, cli.Printable(in.FullID()), cli.Printable(cmp.Or(in.Host, "-")))
 	}
 	return w.Flush()
 }
@@ -129,13 +156,16 @@ func (r *downReport) progress(left []*proxy.Proxy) {
 		switch state, remains := now[k]; {
 		case !remains:
 			delete(r.states, k)
-			fmt.Fprintf(r.out, "%v: gone (%d of %d)\n", k, len(r.listed)-len(r.states), len(r.listed))
+			fmt.Fprintf(r.out, "%s: gone (%d of %d)\n", nameOf(k), len(r.listed)-len(r.states), len(r.listed))
 		case state != "" && !message.Similar(state, r.states[k]):
 			r.states[k] = state
-			fmt.Fprintf(r.out, "%v: %s\n", k, cli.Printable(state))
+			fmt.Fprintf(r.out, "%s: %s\n", nameOf(k), cli.Printable(state))
 		}
 	}
 }
+
+// nameOf names a proxy, or an instance without a record.
+func nameOf(k proxy.Key) string { return cli.Printable(strings.TrimPrefix(k.String(), "/")) }
 
 // deletionStates returns what the deletion of each record waits for, or "".
 func deletionStates(records []*proxy.Proxy) map[proxy.Key]string {

@@ -77,6 +77,8 @@ func (o *runOptions) addFlags(flags *pflag.FlagSet) {
 	o.addLeaseFlags(flags)
 	o.addIntervalFlags(flags)
 	flags.BoolVar(&o.service.NoPoolRepair, "no-pool-repair", false, "keep pool members that are unreachable for --stable-after, for example if their addresses are on allowlists")
+	flags.BoolVar(&o.service.Adopt, "adopt", false,
+		"take over the instances that have this fleetID and another owner at the start; use it once, and only if the other state is gone for good")
 	o.addProviderFlags(flags)
 }
 

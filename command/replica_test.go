@@ -537,6 +537,10 @@ type forbiddenHandover struct{}
 
 func (forbiddenHandover) Take(context.Context) ([]byte, error) { return nil, errors.New("forbidden") }
 func (forbiddenHandover) Put(context.Context, []byte) error    { return errors.New("forbidden") }
+func (forbiddenHandover) AmendOwners(context.Context, func(string) (string, error)) error {
+	return errors.New("forbidden")
+}
+
 func (forbiddenHandover) AmendNote(context.Context, func(string) (string, error)) error {
 	return errors.New("forbidden")
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"sync/atomic"
 
 	"github.com/proxyfleet/fleet/internal/invalid"
 	"github.com/proxyfleet/fleet/lease"
@@ -18,6 +19,7 @@ type standalone struct {
 	leaseLog lease.Log // replaces the lease file unless it is nil
 	inMemory bool      // there is no state file, and a lease file only if --leases names one
 	service  *service.Service
+	lastList atomic.Pointer[lastList]
 
 	diagnoses func() []traffic.Diagnosis // for the API; nil for those of the service
 }
@@ -86,7 +88,7 @@ func (s *standalone) reload() { s.service.Reload() }
 // run keeps the fleet and serves it until ctx ends or a part fails.
 func (s *standalone) run(ctx context.Context) error {
 	defer s.flushSpans()
-	err := s.serve(ctx, s.service.Handler(), s.service.Run)
+	err := s.serve(ctx, s.service.Handler(), s.runService)
 	return errors.Join(err, s.service.Close())
 }
 

@@ -43,7 +43,7 @@ func (s *standby) runFleet(ctx context.Context, log LeaseLog) (err error) {
 	s.active.Store(active)
 	s.gatewayStore.lead(active.service)
 	defer s.gatewayStore.follow()
-	return active.service.Run(ctx)
+	return active.runService(ctx)
 }
 
 func (s *standby) reload() {

@@ -22,7 +22,7 @@ var errStateUnavailable = errors.New("checked the documents alone")
 type stateCheck struct {
 	path        string
 	allowDelete int
-	// backup writes the state of a running server.
+	// backup writes the state of a running server. It may be nil.
 	backup func(context.Context, io.Writer) error
 }
 
@@ -31,6 +31,11 @@ func (c stateCheck) check(ctx context.Context, set *manifest.Set) error {
 	if _, err := os.Stat(filepath.Dir(c.path)); err != nil {
 		return fmt.Errorf("%w: run needs the directory of --state: %w", errStateUnavailable, err)
 	}
+	return c.read(ctx, func(state *bolt.Store) error { return c.compare(ctx, set, state) })
+}
+
+// read calls use with a copy of the state, unless there is no state file.
+func (c stateCheck) read(ctx context.Context, use func(*bolt.Store) error) error {
 	if _, err := os.Stat(c.path); errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -43,7 +48,7 @@ func (c stateCheck) check(ctx context.Context, set *manifest.Set) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(c.compare(ctx, set, state), state.Close())
+	return errors.Join(use(state), state.Close())
 }
 
 // open copies the state to a file, and opens that.
@@ -52,7 +57,7 @@ func (c stateCheck) open(ctx context.Context, copyPath string) (*bolt.Store, err
 	if errors.Is(err, fs.ErrPermission) {
 		return nil, fmt.Errorf("%w: %w", errStateUnavailable, err)
 	}
-	if !errors.Is(err, bolt.ErrInUse) {
+	if !errors.Is(err, bolt.ErrInUse) || c.backup == nil {
 		return state, err
 	}
 	state, err = c.openCopy(copyPath, func(w io.Writer) error { return c.backup(ctx, w) })
@@ -86,8 +91,21 @@ func (c stateCheck) compare(ctx context.Context, set *manifest.Set, state *bolt.
 		return err
 	}
 	if id := configuration(set).FleetID; id != "" && id != state.Fleet() {
-		err = fmt.Errorf("FleetConfiguration: fleetID: is %q, but the state file %s belongs to fleet %q: restore the fleetID, or name another file with --state",
-			id, c.path, state.Fleet())
+		remedy := "restore the fleetID, or name another file with --state"
+		if recordsInstances(ctx, state) {
+			remedy = "restore the fleetID; to change it, first delete the instances with down"
+		}
+		err = fmt.Errorf("FleetConfiguration: fleetID: is %q, but the state file %s belongs to fleet %q: %s", id, c.path, state.Fleet(), remedy)
 	}
 	return errors.Join(err, applier.Check(ctx, set))
+}
+
+func recordsInstances(ctx context.Context, state *bolt.Store) bool {
+	records, _ := state.Live(ctx) // they are in memory
+	for _, r := range records {
+		if r.Instance.ID != "" {
+			return true
+		}
+	}
+	return false
 }

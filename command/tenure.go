@@ -145,6 +145,7 @@ func (t *tenure) serviceConfig() service.Config {
 	c, cluster := t.replica.serviceConfig(&manifest.Set{Configuration: t.replica.configuration}), t.replica.cluster
 	c.Fleet, c.Store, c.Checks.Sink = cluster.Fleet, cluster.Store, cluster.Checks
 	c.Kubeconfig = cluster.Kubeconfig
+	c.Owners = cluster.Handover
 	c.Pools, c.ProxySources = cluster.Pools, cluster.ProxySources
 	if t.replica.engine == nil { // the leases are in memory, which a kill loses
 		c.ByteCounts = cluster.Handover

@@ -13,6 +13,9 @@ type Configuration struct {
 	// FleetID is the identity of the fleet: 1 to 63 lower-case letters, digits or '-'. It is required if the instances of a provider
 	// outlive the process. Defaults to a random one, which the state file keeps and the log shows.
 	FleetID string `json:"fleetID,omitempty"`
+	// Exclusive marks new instances with a random owner, which the state keeps, so that no other fleet with this fleetID deletes
+	// them. After the state is lost, the fleet needs --adopt once. Defaults to false.
+	Exclusive *bool `json:"exclusive,omitempty"`
 	// HealthCheck holds the defaults of the proxies' health checks. Its own fields default to the built-in ones.
 	HealthCheck proxy.HealthCheck `json:"healthCheck,omitzero"`
 	// ExitURL returns the client's IP address, which reveals each proxy's exit. Defaults to none.

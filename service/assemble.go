@@ -34,11 +34,12 @@ func (s *Service) assemble() (err error) {
 	if err != nil {
 		return err
 	}
+	providers = s.connectInventory(providers)
 	s.connectByteLimits()
 	var fleetErr, monitorErr, gcErr error
 	s.fleet, fleetErr = s.newFleet(providers)
 	s.monitor, monitorErr = s.newMonitor(providers)
-	s.collector, gcErr = newCollector(s.cfg, s.store, providers, s.metrics)
+	s.collector, gcErr = newCollector(s.cfg, s.store, providers, s.ledger, s.metrics)
 	if err := errors.Join(fleetErr, monitorErr, gcErr); err != nil {
 		return err
 	}
@@ -114,6 +115,7 @@ func (s *Service) newFleet(providers map[string]provider.Provider) (*fleet.Fleet
 		Store:           c.Store,
 		Providers:       providers,
 		MaxInstances:    limits,
+		Ownership:       s.ledger.Ownership,
 		PermitCreate:    s.permitCreate,
 		PermitReplace:   s.permitReplace,
 		HealthCheck:     c.HealthCheck,

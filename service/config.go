@@ -37,6 +37,13 @@ type Config struct {
 	// installation may use it. Set it if instances outlive the process, so that they are found even if the state file is lost.
 	// Defaults to the identity in StateFile, which is random in a new file.
 	Fleet string
+	// Exclusive marks new instances with a random owner, so that no other installation with this identity deletes them. The fleet
+	// in turn deletes only the instances with that mark, and those that it had records of. The owner is kept in StateFile or Owners,
+	// and also in a Lease.Log that is a [lease.RemoteLog]. Defaults to the field exclusive of the Documents, or false.
+	Exclusive bool
+	// Adopt takes over the instances that each provider's first complete list shows, and their owners, for good. Set it for one start
+	// after the state was lost; see also [Down]. Defaults to false: an instance of another owner is never deleted.
+	Adopt bool
 	// Documents declare proxies, Secrets and settings. Without StateFile and Store the records are in memory, and there can be no
 	// providers. Defaults to none.
 	Documents Documents
@@ -50,6 +57,8 @@ type Config struct {
 	// Pools holds the pools, beside a Store that implements [pool.Members]. Without Store they are where the records are.
 	// Defaults to none.
 	Pools pool.Declarer
+	// Owners keeps the owners of the fleet, beside a Store. Required there with Exclusive or Adopt.
+	Owners OwnerStore
 	// ProxySources holds the sources of lists, beside a Store. Without Store they are in the Documents. Defaults to none.
 	ProxySources listsource.Store
 	// LeaseFile is the path of the file that keeps leases and cooldowns across restarts, instead of Lease.Log. Defaults to none.
@@ -168,11 +177,24 @@ func (c Config) validateWith(set *manifest.Set) error {
 	return errors.Join(
 		manifest.ValidateByteLimits(slices.Concat(c.ByteLimits, d.ByteLimits)),
 		refuse(c.Fleet != "" && d.FleetID != "" && c.Fleet != d.FleetID, "Fleet", "differs from the fleetID of the documents: remove one"),
+		c.validateOwnership(d),
 		refuse(isSet(c.HealthCheck) && isSet(d.HealthCheck), "HealthCheck", "is set in the documents too: remove one"),
 		refuse(c.inMemory() && len(c.Providers)+len(d.Providers) > 0, "StateFile", "is required with providers, so that no instance is lost"),
 		refuse(c.DirectFirst && hasLevels(set), "DirectFirst", "must not be set with fallback proxies or pools: it makes all proxies fallback proxies"),
 		refuse(!c.declares() && declaresObjects(set), "Documents", "may hold proxies and Secrets only with Sources and without Store"),
 	)
+}
+
+func (c Config) validateOwnership(d *manifest.Configuration) error {
+	return errors.Join(
+		refuse(c.Store == nil && c.Owners != nil, "Owners", "must be set only with Store"),
+		refuse(c.Exclusive && d.Exclusive != nil && !*d.Exclusive, "Exclusive", "differs from the field exclusive of the documents: remove one"),
+		refuse((c.exclusiveWith(d) || c.Adopt) && c.Store != nil && c.Owners == nil, "Owners", "is required with Store if the fleet is exclusive or adopts"),
+	)
+}
+
+func (c Config) exclusiveWith(d *manifest.Configuration) bool {
+	return c.Exclusive || d.Exclusive != nil && *d.Exclusive
 }
 
 func refuse(wrong bool, field, problem string) error {
@@ -206,6 +228,7 @@ func (c Config) withDefaults(f files) Config {
 	if f.state != nil {
 		c.Store, c.Fleet = f.state.Memory, f.state.Fleet() // proxy.View copies no record of a Memory
 		c.Pools = f.state.Pools()
+		c.Owners = f.state
 		if c.API.Backup == nil {
 			c.API.Backup = f.state.Backup
 		}

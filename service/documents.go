@@ -16,7 +16,7 @@ import (
 
 // Documents are the YAML documents and lists that a service follows; see [manifest.Applier] for the edits that it refuses.
 //
-// Their FleetConfiguration supplies Fleet, HealthCheck and ExitURL of the [Config], and adds to its Providers and Lease.Targets.
+// Their FleetConfiguration supplies Fleet, Exclusive, HealthCheck and ExitURL of the [Config], and adds to its Providers and Lease.Targets.
 // Edits of targets and byte limits apply at once. With [Config.Store], the documents may hold only a FleetConfiguration.
 type Documents struct {
 	// Sources are the files. Defaults to none.
@@ -63,6 +63,7 @@ func (c Config) withDocuments() (_ Config, _ *documents, err error) {
 
 	c.Documents.Loaded = nil // large, and not needed after Apply
 	c.Fleet = cmp.Or(c.Fleet, declared.FleetID)
+	c.Exclusive = c.exclusiveWith(declared)
 	c.ExitURL = cmp.Or(c.ExitURL, declared.ExitURL)
 	if isSet(declared.HealthCheck) {
 		c.HealthCheck = declared.HealthCheck

@@ -16,10 +16,12 @@ import (
 	"github.com/proxyfleet/fleet/internal/file/boltfile"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
+	"github.com/proxyfleet/fleet/service/internal/owners"
 	"github.com/proxyfleet/fleet/service/internal/teardown"
 )
 
 // DownOptions configures [Down]. Its functions get Managed records that have an instance or may have one, and are not called concurrently.
+// With [Config.Adopt] they also get one for each instance without a record: it has no namespace, and its name is the ID of the instance.
 type DownOptions struct {
 	// Confirm is called before anything changes, if there is an instance to delete. Down returns its error. Defaults to consenting.
 	Confirm func(records []*proxy.Proxy) error
@@ -35,8 +37,8 @@ type DownOptions struct {
 // file as they are, so the next Start builds the fleet anew.
 //
 // Down returns nil only if the providers have no instance of the fleet left. Otherwise its error names each one. A record stays until its
-// instance is proven absent, so Down may be interrupted and called again. It never deletes an instance that the file does not record,
-// because another installation may have the same identity.
+// instance is proven absent, so Down may be interrupted and called again. Another installation may have the same identity, so an
+// instance that is foreign or that the file does not record is deleted only with [Config.Adopt], and only if it is listed at the start.
 func Down(ctx context.Context, c Config, o DownOptions) (err error) {
 	err = errors.Join(c.validate(), refuse(c.StateFile == "", "StateFile", "is required"), refuse(o.Timeout < 0, "DownOptions.Timeout", "must not be negative"))
 	if err != nil {
@@ -69,6 +71,8 @@ func Down(ctx context.Context, c Config, o DownOptions) (err error) {
 	}
 	t.Store, _ = c.Store.(*proxy.Memory) // with or without a file
 	t.Pools = c.Pools
+	t.Adopt = c.Adopt
+	t.Ledger = owners.New(owners.Config{Exclusive: c.Exclusive, Providers: providers, Records: c.Store, Stores: c.ownerStores(guard)})
 	t.Fleet = fleet.Config{
 		Fleet: c.Fleet, Providers: providers, Intervals: c.Intervals, ShutdownTimeout: c.ShutdownTimeout, Logger: c.Logger, TracerProvider: c.TracerProvider,
 	}

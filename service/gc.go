@@ -12,6 +12,7 @@ import (
 	"github.com/proxyfleet/fleet/internal/custom/decorator"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
+	"github.com/proxyfleet/fleet/service/internal/owners"
 )
 
 // collector is the garbage collection of a service: a sweeper, or noSweeper if it is off.
@@ -24,7 +25,7 @@ type collector interface {
 }
 
 // newCollector needs the store without its guard, to find a wrapper that hides its restriction.
-func newCollector(c Config, unguarded proxy.Store, providers map[string]provider.Provider, recorder gc.Recorder) (collector, error) {
+func newCollector(c Config, unguarded proxy.Store, providers map[string]provider.Provider, ledger *owners.Ledger, recorder gc.Recorder) (collector, error) {
 	if c.GC.OffReason != "" {
 		c.Logger.Warn("garbage collection is off", "reason", c.GC.OffReason)
 		return noSweeper{discovery.NotOffered("garbage collection is off: " + c.GC.OffReason)}, nil
@@ -34,6 +35,7 @@ func newCollector(c Config, unguarded proxy.Store, providers map[string]provider
 		Fleet:           c.Fleet,
 		Providers:       providers,
 		Live:            live(c.Store),
+		Ownership:       ledger.Ownership,
 		Restricted:      restricted(unguarded, c.Logger),
 		AllowRestricted: c.GC.AllowRestricted,
 		Interval:        c.GC.Interval,

@@ -5,7 +5,10 @@ import (
 	"errors"
 
 	"github.com/proxyfleet/fleet/pool"
+	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
+	"github.com/proxyfleet/fleet/reconcile"
+	"github.com/proxyfleet/fleet/service/internal/inventory"
 )
 
 // Pools returns the store in which the caller declares pools. It is nil if [Config.Store] is set without [Config.Pools].
@@ -21,11 +24,32 @@ func (s *Service) connectPools() (err error) {
 		return errors.New("service: configuration: Pools: needs a Store that implements pool.Members")
 	}
 	c := pool.Config{Pools: s.cfg.Pools, Members: members, Leases: s.fleet.Leases(), Ready: s.Ready, Logger: s.cfg.Logger}
+	c.Inventory = poolInventory{s.inventory, s.cfg.Store, reconcile.NewHasher(s.cfg.Fleet)}
 	if !s.cfg.NoPoolRepair {
 		c.Unreachable, c.RepairAfter = s.fleet.Unreachable, s.cfg.Intervals.WithDefaults().Stable
 	}
 	s.pools, err = pool.New(c)
 	return err
+}
+
+// poolInventory adapts the inventory to package pool, which knows neither providers nor hashes.
+type poolInventory struct {
+	*inventory.Inventory
+	store  proxy.Store
+	hasher *reconcile.Hasher
+}
+
+func (v poolInventory) Instances() (all []pool.Instance) {
+	for _, in := range v.Unmanaged() {
+		all = append(all, pool.Instance{UID: in.Marks.UID, Incarnation: in.Incarnation, Hash: in.Marks.Hash, Foreign: in.Foreign,
+			Stopped: in.State == provider.Stopped || in.State == provider.Terminating})
+	}
+	return all
+}
+
+func (v poolInventory) Matches(ctx context.Context, member *proxy.Proxy, hash string) bool {
+	in, err := v.store.Inputs(ctx, member)
+	return err == nil && v.hasher.Matches(hash, member.UID, member.Spec, in)
 }
 
 func (s *Service) runPools(ctx context.Context) {

@@ -31,6 +31,8 @@ import (
 	"github.com/proxyfleet/fleet/provider/local"
 	"github.com/proxyfleet/fleet/provider/monitor"
 	"github.com/proxyfleet/fleet/proxy"
+	"github.com/proxyfleet/fleet/service/internal/inventory"
+	"github.com/proxyfleet/fleet/service/internal/owners"
 	"github.com/proxyfleet/fleet/store/bolt"
 )
 
@@ -47,6 +49,8 @@ type Service struct {
 	documents   *documents
 	metrics     *metrics.Metrics
 	fleet       *fleet.Fleet
+	ledger      *owners.Ledger
+	inventory   *inventory.Inventory
 	monitor     *monitor.Monitor
 	pools       *pool.Controller       // nil without a store for pools
 	sources     *listsource.Controller // nil without a store for sources
@@ -163,6 +167,10 @@ func (s *Service) runParts(ctx context.Context, stop func(), result chan<- error
 		s.sources.Restore(ctx)
 		restored()
 		start("the sources", func() { s.changes.Do(ctx, s.sources.Run) })
+	}
+	if s.inventory.Needed() {
+		run := s.holdReconciler()
+		start("the inventory", func() { s.changes.Do(ctx, run) })
 	}
 	start("the manifests", func() { s.documents.run(ctx, s.cfg.Documents) })
 	start("garbage collection", func() { s.changes.Do(ctx, s.collector.run) })

@@ -14,7 +14,7 @@ const poolsTimeout = time.Second
 // warnings returns the fleet's warnings, followed by the program's own. They omit the problems, which quote the files, because
 // /readyz needs no token.
 func (s *Service) warnings() []string {
-	warnings := slices.Concat(s.byteLimitWarnings(), s.fleet.Warnings(), s.sourceWarnings())
+	warnings := slices.Concat(s.byteLimitWarnings(), s.fleet.Warnings(), s.sourceWarnings(), s.inventory.Warnings())
 	if s.documents.unapplied() {
 		warnings = append(warnings, "The latest edit of the documents or lists is not applied; the log of the server has the reason.")
 	}

@@ -121,4 +121,6 @@ type Handover interface {
 	Put(ctx context.Context, message []byte) error
 	// AmendNote changes a text that outlasts every term, as service.NoteStore describes. A leader calls it between the other two.
 	AmendNote(ctx context.Context, change func(old string) (string, error)) error
+	// AmendOwners is the same for service.OwnerStore, and may be called concurrently with AmendNote.
+	AmendOwners(ctx context.Context, change func(old string) (string, error)) error
 }

@@ -206,6 +206,8 @@ func meaning(v client.InstanceSweep) string {
 		return "a deletion could hit its successor; a later sweep checks again"
 	case "NoUID":
 		return "it does not say which proxy it was made for, and is never deleted"
+	case "OtherOwner":
+		return "it has this fleetID and another owner, and is deleted only after a start with --adopt"
 	case "OtherFleet":
 		return "it belongs to another fleet, and is never deleted"
 	}

@@ -2,27 +2,26 @@ package teardown
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
+	"github.com/proxyfleet/fleet/service/internal/owners"
 )
 
 // recorded is a provider that finds only the instances that some records name. Installations with the same identity give proxies with
 // the same name the same ID and marks, so the reconciler alone would delete an instance that another has created under that name.
 type recorded struct {
 	provider.Provider
-	records map[string]*proxy.Proxy // by UID, as they were before the teardown
+	records map[string][]*proxy.Proxy // by UID, as they were before the teardown
 	settle  time.Duration
 }
 
 func newRecorded(p provider.Provider, records []*proxy.Proxy) recorded {
-	r := recorded{p, map[string]*proxy.Proxy{}, provider.DefaultDelays().Settle}
-	if d, ok := provider.As[provider.Delayer](p); ok {
-		r.settle = max(d.Delays().Settle, time.Minute) // records have whole seconds, and another clock
-	}
+	r := recorded{p, map[string][]*proxy.Proxy{}, owners.CreateTime(p)}
 	for _, record := range records {
-		r.records[record.UID] = record
+		r.records[record.UID] = append(r.records[record.UID], record)
 	}
 	return r
 }
@@ -37,12 +36,13 @@ func (r recorded) Get(ctx context.Context, ref provider.Ref) (provider.Instance,
 	return in, err
 }
 
-// holds reports whether a record names an instance: by its incarnation or, if no create was answered, by its ID and its age.
+// holds reports whether one of the records names an instance.
 func (r recorded) holds(uid string, in provider.Instance) bool {
-	p := r.records[uid]
-	if p == nil {
-		return false
-	}
+	return slices.ContainsFunc(r.records[uid], func(p *proxy.Proxy) bool { return r.names(p, in) })
+}
+
+// names reports whether a record names an instance: by its incarnation or, if no create was answered, by its ID and its age.
+func (r recorded) names(p *proxy.Proxy, in provider.Instance) bool {
 	switch known := p.Status.Instance; {
 	case known.Incarnation != "" && in.Incarnation != "":
 		return known.Incarnation == in.Incarnation

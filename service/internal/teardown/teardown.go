@@ -5,13 +5,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/proxyfleet/fleet"
+	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/pool"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
+	"github.com/proxyfleet/fleet/service/internal/owners"
 )
 
 const (
@@ -27,6 +31,10 @@ type Teardown struct {
 	Fleet fleet.Config
 	Store *proxy.Memory
 	Pools pool.Store
+	// Ledger says which instances may be deleted. Run loads it.
+	Ledger *owners.Ledger
+	// Adopt also deletes the listed instances that are foreign or have no record.
+	Adopt bool
 	// Records names the store in errors.
 	Records string
 	// Confirm, Progress and Timeout are described in package service. The functions may be nil.
@@ -36,38 +44,87 @@ type Teardown struct {
 }
 
 // Run returns nil if no instance of the fleet is left.
-func (t *Teardown) Run(ctx context.Context) error {
+func (t *Teardown) Run(ctx context.Context) (err error) {
 	records, err := t.managed(ctx)
 	if err != nil {
 		return err
 	}
-	doomed := withInstances(records)
 	f, err := t.newFleet(records)
 	if err != nil {
 		return err
 	}
-	if t.Confirm != nil && len(doomed) > 0 {
-		if err := t.Confirm(withInstances(records)); err != nil {
-			return err
-		}
-	}
-	if err := t.undeclare(ctx, records); err != nil {
+	if err := t.Ledger.Load(ctx); err != nil {
 		return err
 	}
 
 	ctx, stop := context.WithCancel(ctx)
-	defer stop()
-	ended := make(chan error, 1)
-	go func() {
-		ended <- f.Run(ctx)
+	var running sync.WaitGroup
+	var failure error
+	defer func() {
 		stop()
+		running.Wait()
+		err = errors.Join(err, failure)
 	}()
-	left, err := t.await(ctx)
-	if err == nil { // providers answer only while the fleet runs
-		err = errors.Join(t.undeleted(left), t.unrecorded(ctx, doomed))
+	resume := f.Pause()
+	startProviders := sync.OnceFunc(func() { // they answer only while the fleet runs
+		running.Go(func() {
+			failure = f.Run(ctx)
+			stop()
+		})
+	})
+	var a adoption
+	if t.Adopt {
+		startProviders()
+		t.survey(ctx, withInstances(records), &a)
 	}
-	stop()
-	return errors.Join(err, <-ended)
+	if err := t.begin(ctx, records, &a); err != nil {
+		return err
+	}
+	resume()
+	startProviders()
+	doomed := slices.Concat(withInstances(records), a.orphans.records())
+	for name, p := range t.Fleet.Providers {
+		running.Go(func() { a.orphans.deleteAt(ctx, name, p, t.Fleet.Intervals.WithDefaults()) })
+	}
+	left, err := t.await(ctx, &a.orphans)
+	if err != nil {
+		return err
+	}
+	return errors.Join(t.undeleted(left), t.leftovers(ctx, doomed))
+}
+
+// begin asks for the confirmation, and then stores the adoption and the deletions.
+func (t *Teardown) begin(ctx context.Context, records []*proxy.Proxy, a *adoption) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if doomed := slices.Concat(t.doomed(records, a.foreign), a.orphans.records()); t.Confirm != nil && len(doomed) > 0 {
+		if err := t.Confirm(doomed); err != nil {
+			return err
+		}
+	}
+	if err := t.Ledger.Adopt(ctx, a.foreign); err != nil {
+		return err
+	}
+	return t.undeclare(ctx, records)
+}
+
+// doomed is withInstances without the records whose instances are foreign, and are not about to be adopted.
+func (t *Teardown) doomed(records []*proxy.Proxy, adopted []provider.Instance) []*proxy.Proxy {
+	taken := map[identity]bool{}
+	for _, in := range adopted {
+		taken[identityOf(in)] = true
+	}
+	return slices.DeleteFunc(withInstances(records), func(p *proxy.Proxy) bool {
+		known := p.Status.Instance
+		in := provider.Instance{Incarnation: known.Incarnation, Marks: provider.Marks{UID: p.UID, Hash: known.Hash}}
+		return !taken[identityOf(in)] && !t.Ledger.Ownership(known.Provider).Owns(in)
+	})
+}
+
+// deletable reports whether waiting can end the deletion of a record.
+func (t *Teardown) deletable(p *proxy.Proxy) bool {
+	return !hasInstance(p) || t.Fleet.Providers[p.Status.Instance.Provider] != nil
 }
 
 // managed returns the records that may have or get an instance.
@@ -87,11 +144,15 @@ func (t *Teardown) managed(ctx context.Context) (records []*proxy.Proxy, _ error
 // withInstances returns copies of the records whose deletion asks a provider.
 func withInstances(records []*proxy.Proxy) (with []*proxy.Proxy) {
 	for _, p := range records {
-		if p.Status.Instance.ID != "" && p.Annotations[proxy.SkipCleanupAnnotation] != "true" {
+		if hasInstance(p) {
 			with = append(with, p.Clone())
 		}
 	}
 	return with
+}
+
+func hasInstance(p *proxy.Proxy) bool {
+	return p.Status.Instance.ID != "" && p.Annotations[proxy.SkipCleanupAnnotation] != "true"
 }
 
 // newFleet returns a fleet that knows only some records, and only the instances that they name.
@@ -104,6 +165,8 @@ func (t *Teardown) newFleet(records []*proxy.Proxy) (*fleet.Fleet, error) {
 	for name, p := range t.Fleet.Providers {
 		c.Providers[name] = newRecorded(p, records)
 	}
+	c.Ownership = t.Ledger.Ownership
+	c.Prober = health.ProberFunc(func(context.Context, health.Target) health.Result { return health.Result{OK: true} }) // nothing is leased
 	c.Intervals = c.Intervals.WithDefaults()
 	c.Intervals.FirstRetry, c.Intervals.LastRetry = min(c.Intervals.FirstRetry, lastRetry), min(c.Intervals.LastRetry, lastRetry)
 	return fleet.New(c)
@@ -123,8 +186,8 @@ func (t *Teardown) undeclare(ctx context.Context, records []*proxy.Proxy) error 
 	return err
 }
 
-// await returns the records that are left at the timeout.
-func (t *Teardown) await(ctx context.Context) ([]*proxy.Proxy, error) {
+// await returns the records that are left at the timeout, or when none of them can be deleted.
+func (t *Teardown) await(ctx context.Context, o *orphans) ([]*proxy.Proxy, error) {
 	deadline := time.Now().Add(t.Timeout)
 	for {
 		left, err := t.managed(context.WithoutCancel(ctx))
@@ -132,9 +195,10 @@ func (t *Teardown) await(ctx context.Context) ([]*proxy.Proxy, error) {
 			return nil, err
 		}
 		if t.Progress != nil {
-			t.Progress(withInstances(left))
+			t.Progress(slices.Concat(t.doomed(left, nil), o.records()))
 		}
-		if len(left) == 0 || !time.Now().Before(deadline) {
+		left = append(left, o.records()...)
+		if !slices.ContainsFunc(left, t.deletable) || !time.Now().Before(deadline) {
 			return left, nil
 		}
 		if !pause.For(ctx, time.Second) {

@@ -1,0 +1,208 @@
+package inventory
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/mark"
+	"github.com/proxyfleet/fleet/internal/pause"
+	"github.com/proxyfleet/fleet/provider"
+	"github.com/proxyfleet/fleet/proxy"
+)
+
+const listTimeout = 2 * time.Minute
+
+// backend is the inventory of one provider.
+type backend struct {
+	cfg       Config
+	name      string
+	table     table
+	adopting  atomic.Bool   // the adoption has yet to succeed
+	waited    chan struct{} // closed by endWait; see Inventory.Listed
+	endWait   func()
+	announced sync.Map // the foreign owners that the log has named
+}
+
+func newBackend(c Config, name string) *backend {
+	c.Logger = c.Logger.With("provider", name)
+	b := &backend{cfg: c, name: name, waited: make(chan struct{})}
+	b.endWait = sync.OnceFunc(func() { close(b.waited) })
+	b.adopting.Store(c.Adopt)
+	return b
+}
+
+func (b *backend) run(ctx context.Context) {
+	defer time.AfterFunc(firstListWait, b.endWait).Stop()
+	b.listFirst(ctx)
+	for last := time.Now(); pause.For(ctx, b.within(shortInterval)); {
+		if time.Since(last) >= b.within(longInterval) || slices.ContainsFunc(b.instances(), func(in Instance) bool { return !in.managed() }) {
+			last = time.Now()
+			_ = b.refresh(ctx) // garbage collection logs a provider that cannot be listed
+		}
+	}
+}
+
+func (b *backend) within(longest time.Duration) time.Duration {
+	return min(cmp.Or(b.cfg.Interval, longest), longest)
+}
+
+// listFirst returns after a complete list. The wait for it outlasts one failure, because the provider may still be starting.
+func (b *backend) listFirst(ctx context.Context) {
+	for attempt, delay := 1, firstRetry; ; attempt++ {
+		err := b.refresh(ctx)
+		switch {
+		case ctx.Err() != nil:
+			return
+		case err == nil:
+			b.endWait()
+			b.logUnmarked(ctx)
+			return
+		case attempt == 2:
+			b.endWait()
+			b.cfg.Logger.WarnContext(ctx, "existing instances are neither found nor adopted yet; it is tried again", "err", err)
+		}
+		pause.For(ctx, delay)
+		delay = min(2*delay, b.within(longInterval))
+	}
+}
+
+func (b *backend) listed() bool {
+	select {
+	case <-b.waited:
+		return true
+	default:
+		return false
+	}
+}
+
+func (b *backend) awaitAdoption(ctx context.Context) {
+	if b.adopting.Load() {
+		select {
+		case <-b.waited:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// refresh compares the provider's list with the records. The list comes first, because a record is older than its instance.
+func (b *backend) refresh(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, listTimeout)
+	defer cancel()
+	update := b.table.beginUpdate()
+	defer update.end()
+	listed, err := b.cfg.Providers[b.name].List(ctx)
+	if err != nil {
+		return fmt.Errorf("provider %q: %w", b.name, err)
+	}
+	listed = slices.DeleteFunc(slices.Clone(listed), func(in provider.Instance) bool {
+		return in.Marks.Fleet != b.cfg.Fleet || in.Marks.UID == "" || in.Incarnation == ""
+	})
+	if b.adopting.Load() {
+		if err := b.adopt(ctx, listed); err != nil {
+			return err
+		}
+	}
+	notable, err := b.notable(ctx, listed)
+	if err != nil {
+		return err
+	}
+	update.replace(notable)
+	b.announce(ctx, notable...)
+	return nil
+}
+
+func (b *backend) adopt(ctx context.Context, listed []provider.Instance) error {
+	foreign := slices.DeleteFunc(slices.Clone(listed), b.cfg.Ledger.Ownership(b.name).Owns)
+	if err := b.cfg.Ledger.Adopt(ctx, foreign); err != nil {
+		return fmt.Errorf("the adoption cannot be stored: %w", err)
+	}
+	b.adopting.Store(false)
+	for _, in := range foreign {
+		b.cfg.Logger.WarnContext(ctx, "instance adopted", "id", in.ID, "owner", ownerOf(in))
+	}
+	if len(foreign) == 0 {
+		b.cfg.Logger.WarnContext(ctx, "there is nothing to adopt: remove --adopt, or a later start takes over the instances of any fleet with this fleetID")
+	}
+	return nil
+}
+
+// notable returns those of the listed instances that the table keeps.
+func (b *backend) notable(ctx context.Context, listed []provider.Instance) (notable []Instance, _ error) {
+	if len(listed) == 0 {
+		return nil, nil
+	}
+	records, err := proxy.View(ctx, b.cfg.Records)
+	if err != nil {
+		return nil, err
+	}
+	held := map[string]proxy.Instance{}
+	for _, p := range records.All() {
+		if p.Status.Instance.ID != "" {
+			held[p.UID] = p.Status.Instance
+		}
+	}
+	for _, in := range listed {
+		r := held[in.Marks.UID]
+		recorded := r.Incarnation == in.Incarnation || r.ID == in.ID || provider.Completes(in.ID, r.ID)
+		if entry, keep := b.classify(in, recorded); keep {
+			notable = append(notable, entry)
+		}
+	}
+	return notable, nil
+}
+
+// classify describes an instance, and reports whether the table keeps it.
+func (b *backend) classify(in provider.Instance, recorded bool) (entry Instance, keep bool) {
+	entry = Instance{Instance: in, Provider: b.name, Recorded: recorded, Foreign: !b.cfg.Ledger.Ownership(b.name).Owns(in)}
+	return entry, !entry.managed() || b.unmarked(in)
+}
+
+func (b *backend) unmarked(in provider.Instance) bool {
+	return in.Marks.Owner() == "" && b.cfg.Ledger.Ownership(b.name).Owner != ""
+}
+
+// note takes the instance of a record.
+func (b *backend) note(ctx context.Context, in provider.Instance) {
+	if entry, keep := b.classify(in, true); keep {
+		b.table.put(entry)
+		b.announce(ctx, entry)
+	} else {
+		b.table.remove(in.ID)
+	}
+}
+
+// instances decides again which are foreign, because an adoption at any provider changes that.
+func (b *backend) instances() []Instance {
+	all := b.table.all()
+	for i, in := range all {
+		all[i], _ = b.classify(in.Instance, in.Recorded)
+	}
+	return all
+}
+
+// announce logs each foreign owner once.
+func (b *backend) announce(ctx context.Context, instances ...Instance) {
+	for _, in := range instances {
+		if !in.Foreign || b.adopting.Load() {
+			continue
+		}
+		if _, known := b.announced.LoadOrStore(in.Marks.Owner(), true); !known {
+			b.cfg.Logger.WarnContext(ctx, "instances with this fleetID have another owner, and are never replaced or deleted",
+				"owner", ownerOf(in.Instance), "first", in.ID, "remedy", mark.Remedies)
+		}
+	}
+}
+
+func (b *backend) logUnmarked(ctx context.Context) {
+	own := slices.DeleteFunc(b.instances(), func(in Instance) bool { return in.Foreign || !b.unmarked(in.Instance) })
+	if len(own) > 0 {
+		b.cfg.Logger.WarnContext(ctx, "instances of this exclusive fleet are unmarked", "instances", len(own), "risk", unmarkedRisk)
+	}
+}
+
+func ownerOf(in provider.Instance) string { return cmp.Or(in.Marks.Owner(), "none") }

@@ -1,0 +1,151 @@
+// Package owners keeps which instances a fleet owns: those with its own mark, those of the owners that it has adopted, and those that
+// it had before it was exclusive.
+package owners
+
+import (
+	"cmp"
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/mark"
+	"github.com/proxyfleet/fleet/provider"
+	"github.com/proxyfleet/fleet/proxy"
+)
+
+// storeTimeout bounds each method of a [Ledger].
+const storeTimeout = 30 * time.Second
+
+// Store is the method of a service.OwnerStore.
+type Store func(ctx context.Context, change func(old string) (string, error)) error
+
+// Config configures a [Ledger].
+type Config struct {
+	Exclusive bool
+	Providers map[string]provider.Provider
+	Records   proxy.Store
+	// Stores each hold a copy. New instances get the owner of the first that has one.
+	Stores []Store
+}
+
+// Ledger answers from memory, and may be used concurrently. Before [Ledger.Load], an exclusive fleet owns nothing.
+type Ledger struct {
+	cfg      Config
+	fresh    string     // the owner if no store has one
+	changing sync.Mutex // held during calls of the stores
+	claims   atomic.Pointer[claims]
+}
+
+// New returns a ledger. It calls no store.
+func New(c Config) *Ledger {
+	l := &Ledger{cfg: c, fresh: mark.NewOwner()}
+	l.claims.Store(&claims{})
+	return l
+}
+
+// Shared reports whether another installation can meet the instances of a provider. It cannot if this process serves them.
+func Shared(p provider.Provider) bool {
+	_, inProcess := provider.As[provider.Opener](p)
+	return !inProcess
+}
+
+// Ownership is the function of that name for the fleet and for garbage collection.
+func (l *Ledger) Ownership(name string) provider.Ownership {
+	c := l.claims.Load()
+	o := provider.Ownership{Adopted: c.include}
+	if l.cfg.Exclusive && Shared(l.cfg.Providers[name]) {
+		o.Owner = cmp.Or(c.Self, l.fresh)
+	}
+	return o
+}
+
+// Required reports whether the fleet must wait for [Ledger.Load]: it is exclusive, or would take its own instances for foreign ones.
+func (l *Ledger) Required(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	records, err := proxy.View(ctx, l.cfg.Records)
+	for _, p := range records.All() {
+		if mark.Owner(p.Status.Instance.Hash) != "" {
+			return true
+		}
+	}
+	return l.cfg.Exclusive || err != nil
+}
+
+// Load reads the stores and the records, and writes nothing. No instance may be created before [Ledger.Save] has succeeded.
+func (l *Ledger) Load(ctx context.Context) error {
+	l.changing.Lock()
+	defer l.changing.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	var all claims
+	for _, amend := range l.cfg.Stores {
+		err := amend(ctx, func(text string) (string, error) {
+			stored, err := parse(text)
+			all = all.merge(stored)
+			return text, err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	own, err := l.ownClaims(ctx, cmp.Or(all.Self, l.fresh))
+	if err == nil {
+		l.claims.Store(new(all.merge(own).merge(*l.claims.Load())))
+	}
+	return err
+}
+
+// ownClaims returns the claims that follow from being exclusive.
+func (l *Ledger) ownClaims(ctx context.Context, self string) (claims, error) {
+	if !l.cfg.Exclusive {
+		return claims{}, nil
+	}
+	records, err := l.cfg.Records.Live(ctx)
+	c := claims{Self: self, Owners: []string{self}, Creates: map[string]time.Time{}}
+	for uid, r := range records {
+		if p := l.cfg.Providers[r.Instance.Provider]; Shared(p) {
+			c.inherit(uid, r.Instance, CreateTime(p))
+		}
+	}
+	return c, err
+}
+
+// CreateTime returns by how much the creation time of an instance may differ from the time of its intent.
+func CreateTime(p provider.Provider) time.Duration {
+	if d, ok := provider.As[provider.Delayer](p); ok {
+		return max(d.Delays().Settle, time.Minute) // records have whole seconds, and another clock
+	}
+	return provider.DefaultDelays().Settle
+}
+
+// Save adds what the ledger holds to each store.
+func (l *Ledger) Save(ctx context.Context) error { return l.Adopt(ctx, nil) }
+
+// Adopt takes over some instances, and all others of their owners, once each store has confirmed that.
+func (l *Ledger) Adopt(ctx context.Context, instances []provider.Instance) error {
+	l.changing.Lock()
+	defer l.changing.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	all := l.claims.Load().merge(claimsOn(instances))
+	if all.empty() { // a fleet that was never exclusive writes nothing
+		return nil
+	}
+	for _, amend := range l.cfg.Stores {
+		err := amend(ctx, func(text string) (string, error) {
+			stored, err := parse(text) // an overlapping leader may have written
+			if err != nil {
+				return text, err
+			}
+			all = all.merge(stored)
+			return all.format()
+		})
+		if err != nil {
+			return err
+		}
+	}
+	l.claims.Store(&all)
+	return nil
+}

@@ -1,0 +1,77 @@
+package service
+
+import (
+	"context"
+	"sync"
+
+	"github.com/proxyfleet/fleet/internal/custom/decorator"
+	"github.com/proxyfleet/fleet/internal/custom/panics"
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/provider"
+	"github.com/proxyfleet/fleet/service/internal/inventory"
+	"github.com/proxyfleet/fleet/service/internal/owners"
+)
+
+// OwnerStore keeps one text durably, which says which instances an exclusive fleet owns. It belongs to the records: keep and
+// restore the two together. The text holds no secret, and has about 20 bytes for each instance from before the fleet was exclusive.
+type OwnerStore interface {
+	// AmendOwners replaces the text, which is empty at first, by the result of change, and returns nil once that is durable. No other
+	// write may come in between: the store calls change again after a conflict. An error of change leaves the text as it is, and is
+	// returned. The service makes one call at a time and repeats it after any error. An exclusive fleet changes no proxy before a
+	// call has succeeded.
+	AmendOwners(ctx context.Context, change func(old string) (string, error)) error
+}
+
+// UnmanagedInstance is an instance with the fleet's identity that has no record, or another owner. [Down] deletes it only with
+// [Config.Adopt].
+type UnmanagedInstance struct {
+	provider.Instance
+	// Provider is the name of the provider that lists it.
+	Provider string
+	// Foreign reports whether it has another owner. A proxy of this fleet may still use it.
+	Foreign bool
+}
+
+// UnmanagedInstances asks the providers whose instances outlive the process, and must be called while the service runs. It returns
+// when ctx ends. If a provider fails, it returns the error together with what is known from earlier answers.
+func (s *Service) UnmanagedInstances(ctx context.Context) (all []UnmanagedInstance, err error) {
+	err = s.inventory.Refresh(ctx)
+	for _, in := range s.inventory.Unmanaged() {
+		all = append(all, UnmanagedInstance{in.Instance, in.Provider, in.Foreign})
+	}
+	return all, err
+}
+
+// connectInventory makes the ledger and the inventory, and returns the providers for the other parts.
+func (s *Service) connectInventory(providers map[string]provider.Provider) map[string]provider.Provider {
+	c, stores := s.cfg, s.cfg.ownerStores(s.guard)
+	if _, shared := decorator.As[lease.RemoteLog](c.Lease.Log); shared { // first, so that a standby goes on with the same owner
+		log := func(ctx context.Context, change func(string) (string, error)) error {
+			return s.fleet.Leases().AmendOwners(ctx, change)
+		}
+		stores = append([]owners.Store{log}, stores...)
+	}
+	s.ledger = owners.New(owners.Config{Exclusive: c.Exclusive, Providers: providers, Records: c.Store, Stores: stores})
+	s.inventory = inventory.New(inventory.Config{
+		Fleet: c.Fleet, Providers: providers, Records: c.Store, Ledger: s.ledger, Adopt: c.Adopt, Interval: c.GC.Interval, Logger: c.Logger,
+	})
+	return s.inventory.Providers()
+}
+
+// ownerStores returns Owners, if it is set, with a guard against panics.
+func (c Config) ownerStores(guard *panics.Guard) []owners.Store {
+	if c.Owners == nil {
+		return nil
+	}
+	return []owners.Store{func(ctx context.Context, change func(string) (string, error)) (err error) {
+		defer guard.Recover(panics.ProxyStore, "AmendOwners", &err)
+		return c.Owners.AmendOwners(ctx, change)
+	}}
+}
+
+// holdReconciler pauses the fleet, and returns the part that resumes it. An instance with an owner that is not stored yet could never
+// be deleted after a crash.
+func (s *Service) holdReconciler() (runInventory func(context.Context)) {
+	resume := sync.OnceFunc(s.fleet.Pause())
+	return func(ctx context.Context) { s.inventory.Run(ctx, resume) }
+}
