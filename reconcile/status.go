@@ -1,7 +1,6 @@
 package reconcile
 
 import (
-	"cmp"
 	"errors"
 	"regexp"
 	"time"
@@ -104,14 +103,14 @@ func (s *status) setAccount(account string) {
 	s.Instance.Account, s.Instance.AccountPlanned = account, planned
 }
 
-// setInstance records the incarnation and the owner of an instance. The owner decides about a deletion if the provider cannot be
-// read, and a record without one passes its instance on to a fleet that becomes exclusive.
+// setInstance records the incarnation of an instance, and its owner unless it is foreign. So a record shows whether the fleet owns
+// its instance, even if the provider cannot be read, the fleet becomes exclusive, or its list of owners is lost.
 func (s *status) setInstance(in provider.Instance, foreign bool) {
 	s.setIncarnation(in.Incarnation)
 	switch {
 	case in.Incarnation == "":
 	case foreign:
-		s.Instance.Hash = mark.WithOwner(s.Instance.Hash, cmp.Or(in.Marks.Owner(), mark.UnknownOwner))
+		s.Instance.Hash = mark.WithOwner(s.Instance.Hash, mark.UnknownOwner)
 	default:
 		s.Instance.Hash = mark.WithOwner(s.Instance.Hash, in.Marks.Owner())
 	}

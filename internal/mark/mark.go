@@ -17,7 +17,7 @@ const (
 	ownerDigits  = 16
 )
 
-// UnknownOwner stands in a record for the owner of a foreign instance that names none. No fleet has it.
+// UnknownOwner stands in a record for the owner of a foreign instance. No fleet has it.
 const UnknownOwner = "0000000000000000"
 
 // Remedies tells an operator what to do about foreign instances.

@@ -100,7 +100,7 @@ func (v *Inventory) Run(ctx context.Context, begin func()) {
 	})
 	for delay := firstRetry; ctx.Err() == nil; delay = min(2*delay, shortInterval) {
 		err := v.storeOwners(ctx)
-		blocked := err != nil && v.cfg.Ledger.Required(ctx)
+		blocked := err != nil && v.cfg.Ledger.Exclusive()
 		if was := v.blocked.Swap(blocked); blocked && !was && ctx.Err() == nil {
 			v.cfg.Logger.ErrorContext(ctx, "the owners of the fleet cannot be read or stored: proxies are not created, repaired or deleted", "err", err)
 		}

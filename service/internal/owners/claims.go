@@ -27,7 +27,7 @@ type claims struct {
 
 func parse(text string) (c claims, _ error) {
 	if text != "" && (json.Unmarshal([]byte(text), &c) != nil || c.Self != "" && !mark.ValidOwner(c.Self)) {
-		return c, fmt.Errorf("the stored owners are damaged: delete them, and start once with --adopt: %.64q", text)
+		return claims{}, fmt.Errorf("the stored owners are damaged: delete them, and start once with --adopt: %.64q", text)
 	}
 	return c, nil
 }
@@ -84,11 +84,9 @@ func claimsOn(instances []provider.Instance) (c claims) {
 
 // inherit adds the instance of a record that was written without an owner: before the fleet was exclusive, or by an earlier release.
 func (c *claims) inherit(uid string, in proxy.Instance, settle time.Duration) {
-	switch {
-	case in.ID == "" || mark.Owner(in.Hash) != "":
-	case in.Incarnation != "":
+	if in.Incarnation != "" {
 		c.Unmarked = append(c.Unmarked, digest(uid, in.Incarnation))
-	default:
+	} else {
 		c.Creates[uid] = in.Planned.Std().Add(settle).UTC()
 	}
 }

@@ -5,6 +5,7 @@ package owners
 import (
 	"cmp"
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -60,56 +61,50 @@ func (l *Ledger) Ownership(name string) provider.Ownership {
 	return o
 }
 
-// Required reports whether the fleet must wait for [Ledger.Load]: it is exclusive, or would take its own instances for foreign ones.
-func (l *Ledger) Required(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
-	defer cancel()
-	records, err := proxy.View(ctx, l.cfg.Records)
-	for _, p := range records.All() {
-		if mark.Owner(p.Status.Instance.Hash) != "" {
-			return true
-		}
-	}
-	return l.cfg.Exclusive || err != nil
-}
+// Exclusive reports whether new instances get an owner. None may then be created before [Ledger.Save] has succeeded.
+func (l *Ledger) Exclusive() bool { return l.cfg.Exclusive }
 
-// Load reads the stores and the records, and writes nothing. No instance may be created before [Ledger.Save] has succeeded.
+// Load reads the records and the stores, and writes nothing. After an error, the ledger has what it could read.
 func (l *Ledger) Load(ctx context.Context) error {
 	l.changing.Lock()
 	defer l.changing.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	var all claims
+	errs := []error{l.loadRecords(ctx)}
 	for _, amend := range l.cfg.Stores {
-		err := amend(ctx, func(text string) (string, error) {
+		errs = append(errs, amend(ctx, func(text string) (string, error) {
 			stored, err := parse(text)
-			all = all.merge(stored)
+			l.add(stored)
 			return text, err
-		})
-		if err != nil {
-			return err
-		}
+		}))
 	}
-	own, err := l.ownClaims(ctx, cmp.Or(all.Self, l.fresh))
-	if err == nil {
-		l.claims.Store(new(all.merge(own).merge(*l.claims.Load())))
+	err := errors.Join(errs...)
+	if err == nil && l.cfg.Exclusive && l.claims.Load().Self == "" {
+		l.add(claims{Self: l.fresh, Owners: []string{l.fresh}})
 	}
 	return err
 }
 
-// ownClaims returns the claims that follow from being exclusive.
-func (l *Ledger) ownClaims(ctx context.Context, self string) (claims, error) {
-	if !l.cfg.Exclusive {
-		return claims{}, nil
+func (l *Ledger) add(c claims) { l.claims.Store(new(l.claims.Load().merge(c))) }
+
+// loadRecords adds the instances that the records show to be the fleet's own. Records may outlast the stores, as in a cluster.
+func (l *Ledger) loadRecords(ctx context.Context) error {
+	records, err := proxy.View(ctx, l.cfg.Records)
+	if err != nil {
+		return err
 	}
-	records, err := l.cfg.Records.Live(ctx)
-	c := claims{Self: self, Owners: []string{self}, Creates: map[string]time.Time{}}
-	for uid, r := range records {
-		if p := l.cfg.Providers[r.Instance.Provider]; Shared(p) {
-			c.inherit(uid, r.Instance, CreateTime(p))
+	c := claims{Creates: map[string]time.Time{}}
+	for _, r := range records.All() {
+		in := r.Status.Instance
+		switch owner, p := mark.Owner(in.Hash), l.cfg.Providers[in.Provider]; {
+		case mark.ValidOwner(owner):
+			c.Owners = append(c.Owners, owner)
+		case owner == "" && in.ID != "" && l.cfg.Exclusive && Shared(p):
+			c.inherit(r.UID, in, CreateTime(p))
 		}
 	}
-	return c, err
+	l.add(c)
+	return nil
 }
 
 // CreateTime returns by how much the creation time of an instance may differ from the time of its intent.
