@@ -77,8 +77,6 @@ func (o *runOptions) addFlags(flags *pflag.FlagSet) {
 	o.addLeaseFlags(flags)
 	o.addIntervalFlags(flags)
 	flags.BoolVar(&o.service.NoPoolRepair, "no-pool-repair", false, "keep pool members that are unreachable for --stable-after, for example if their addresses are on allowlists")
-	flags.BoolVar(&o.service.Adopt, "adopt", false,
-		"take over the instances that have this fleetID and another owner at the start; use it once, and only if the other state is gone for good")
 	o.addProviderFlags(flags)
 }
 
@@ -132,13 +130,15 @@ func (o *runOptions) addLeaseFlags(flags *pflag.FlagSet) {
 		"rotation `POLICY`: fewest-active, spread (round-robin), fastest or random (default: round-robin with slow proxies last for the gateway, leasehttp and Scrapy, otherwise fewest-active)")
 }
 
-// addProviderFlags adds the flags of provider checks and garbage collection.
+// addProviderFlags adds the flags of provider checks, garbage collection and adoption.
 func (o *runOptions) addProviderFlags(flags *pflag.FlagSet) {
 	checks, gc := &o.service.Checks, &o.service.GC
 	cli.DurationOrOffVar(flags, &checks.Interval, "provider-check-interval", time.Minute, "how often to check the providers, at least 10s; 0 disables checks")
 	cli.DurationVar(flags, &checks.Timeout, "provider-check-timeout", 0, "timeout per provider check (default: 15s, or the interval if that is shorter)")
 	cli.DurationVar(flags, &gc.Interval, "gc-interval", 10*time.Minute, "how often to delete orphaned instances; also the delay before the first run")
 	cli.DurationVar(flags, &gc.MinAge, "gc-min-age", 10*time.Minute, "minimum age of an orphaned instance before it is deleted")
+	flags.BoolVar(&o.service.Adopt, "adopt", false,
+		"take over the instances that have this fleetID and another owner at the start; use it once, and only if the other state is gone for good")
 }
 
 func (o *runOptions) addIntervalFlags(flags *pflag.FlagSet) {

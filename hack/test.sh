@@ -187,7 +187,7 @@ test-real)
 	plain "short tests" -short ./provider/{gcp,ec2,proxmox,internal/libvirt} ./hack/testreport
 	beside real ./controller
 	real ./internal/tests/released ./store/bolt ./lease/boltlog
-	real -run '^Test(ReleasedData|DataOf.*Release|RandomKills|KilledWhileItLeases|KilledFleetGoesOn)$' ./cmd/proxyfleet
+	real -run '^Test(ReleasedData|DataOf.*Release|RandomKills|KilledWhileItLeases|KilledFleetGoesOn|Owner.*)$' ./cmd/proxyfleet
 	real -run '^Test(Defaults|Crawl)$' ./internal/tests/traffic ./examples/scrapy
 	await
 	;;

@@ -26,6 +26,7 @@ type lab struct {
 	silent      atomic.Value // the ID for which Get and Delete do not answer
 	hides       atomic.Bool  // Get finds nothing
 	stopping    atomic.Bool  // List shows all as Terminating
+	listHangs   atomic.Bool
 	failCreates atomic.Bool
 	loseAnswers atomic.Bool // of Create and Get
 }
@@ -59,6 +60,9 @@ func (l *lab) Delete(ctx context.Context, ref provider.Ref) error {
 }
 
 func (l *lab) List(ctx context.Context) ([]provider.Instance, error) {
+	if l.listHangs.Load() {
+		<-ctx.Done()
+	}
 	if l.loseAnswers.Load() {
 		return nil, provider.ErrTransient
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
@@ -31,21 +32,22 @@ func (b backendKills) down(t *testing.T, ours *place, calls ...string) {
 	testenv.Long(t)
 	b.config["settle"] = "5s"
 	theirs, zone := newPlace(t), b.zones[0]
-	build := func(p *place, zones map[string]string) {
+	build := func(p *place, zones map[string]string, instances int) {
 		b.declare(p, "my-fleet", zones)
 		s := p.start("--provisioning-poll", "200ms")
 		s.await(len(zones), "Ready")
 		s.signal(syscall.SIGTERM)
 		s.wait()
-		if log := s.log.String(); !strings.Contains(log, fmt.Sprintf(`"instances":%d,"deleteWith":"proxyfleet down -f %s"`, len(zones), p.path("fleet.yaml"))) {
+		want := fmt.Sprintf(`"instances":%d,"deleteWith":"%s down -f %s"`, instances, filepath.Base(os.Args[0]), p.path("fleet.yaml"))
+		if !strings.Contains(s.log.String(), want) {
 			t.Error("the server does not say what keeps running")
 		}
 	}
-	build(theirs, map[string]string{"other": zone})
+	build(theirs, map[string]string{"other": zone}, 1)
 	spared := b.existing("my-fleet")[0].Incarnation
-	build(ours, map[string]string{"p0": zone, "p1": zone, "p2": zone, "p3": zone, "p4": zone})
+	build(ours, map[string]string{"p0": zone, "p1": zone, "p2": zone, "p3": zone, "p4": zone}, 6)
 
-	if r := call(t, "run", "-f", ours.path("fleet.yaml"), "--", os.Args[0], "version"); !strings.Contains(r.stderr, "5 instances keep running") {
+	if r := call(t, "run", "-f", ours.path("fleet.yaml"), "--", os.Args[0], "version"); !strings.Contains(r.stderr, "6 instances keep running, and may incur charges; to delete the 5 ") {
 		t.Errorf("a run with a command: %+v", r)
 	}
 

@@ -282,6 +282,7 @@ func TestKVM(t *testing.T) {
 		"Killed2":    func(t *testing.T) { killedVMs(t, "kvm2") },
 		"TwoHosts":   vmsOnTwoHosts,
 		"DeadHost":   poolBesideDeadHost,
+		"Copied":     copiedVMs,
 		"DiskFull":   vmsOnAFullDisk,
 		"ImageStuck": imagesOfVMs,
 	}

@@ -1,0 +1,347 @@
+package service_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/proxyfleet/fleet/lease/handover"
+	"github.com/proxyfleet/fleet/manifest"
+	"github.com/proxyfleet/fleet/pool"
+	"github.com/proxyfleet/fleet/provider"
+	"github.com/proxyfleet/fleet/proxy"
+	"github.com/proxyfleet/fleet/service"
+)
+
+// exclusive returns the configuration of a new exclusive installation with the pool p, after replacements in its manifest.
+func (l *lab) exclusive(oldNew ...string) service.Config {
+	c := l.install("p")
+	c.Exclusive = true
+	l.edit(c, oldNew...)
+	return c
+}
+
+func (l *lab) edit(c service.Config, oldNew ...string) {
+	text, err := os.ReadFile(c.Documents.Sources.Files[0])
+	l.check(err)
+	l.check(os.WriteFile(c.Documents.Sources.Files[0], []byte(strings.NewReplacer(oldNew...).Replace(string(text))), 0o600))
+}
+
+// keeps wants some instances to exist among a total.
+func (l *lab) keeps(want []provider.Instance, total int) {
+	l.t.Helper()
+	all := l.has(total)
+	for _, in := range want {
+		if !slices.Contains(all, in) {
+			l.t.Errorf("%s is gone", in.ID)
+		}
+	}
+}
+
+// warns wants the warnings of a service to have a text, or not.
+func (l *lab) warns(s *service.Service, text string, want bool) {
+	l.t.Helper()
+	w := httptest.NewRecorder()
+	s.Handler().ServeHTTP(w, httptest.NewRequestWithContext(l.t.Context(), http.MethodGet, "http://localhost/readyz", nil))
+	if strings.Contains(w.Body.String(), text) != want {
+		l.t.Errorf("got %q, want %q in it: %v", w.Body, text, want)
+	}
+}
+
+// poolIs wants a number of Ready members, and a reason of the condition Limited. Each limit in these tests needs --adopt.
+func (l *lab) poolIs(s *service.Service, ready int, reason string) {
+	l.t.Helper()
+	pools, err := s.Pools().List(l.t.Context())
+	l.check(err)
+	got, limit := pools[0].Status.Ready, pools[0].Status.Condition(pool.Limited)
+	if got != ready || limit.Reason != reason || limit.Status == proxy.True && !strings.Contains(limit.Message, "--adopt") {
+		l.t.Errorf("got %d Ready members and %+v, want %d and %s", got, limit, ready, reason)
+	}
+}
+
+// replaceMembers leaves the pool of a running service with the members p-5 to p-8.
+func (l *lab) replaceMembers(s *service.Service) {
+	all, err := s.Store().List(l.t.Context())
+	l.check(err)
+	resume := s.Pause()
+	for _, p := range all {
+		p.Annotations[proxy.DrainAnnotation] = "true"
+		_, err := s.Store().UpdateMeta(l.t.Context(), p)
+		l.check(err)
+	}
+	resume()
+	l.wait(7 * time.Minute)
+}
+
+func TestCopyDeletesNoInstance(t *testing.T) {
+	for name, c := range map[string]struct {
+		edit             []string
+		dropsField       bool
+		ready, instances int
+		limit            string
+	}{
+		"unchanged":         {nil, false, 4, 4, "WithinLimits"},
+		"another template":  {[]string{"lab}", "lab, port: 8080}"}, false, 0, 4, "NameTaken"},
+		"without the field": {[]string{"lab}", "lab, port: 8080}"}, true, 0, 4, "NameTaken"},
+		"another pool name": {[]string{"name: p", "name: q"}, false, 4, 8, "WithinLimits"},
+		"a smaller pool":    {[]string{"replicas: 4", "replicas: 2"}, true, 2, 4, "WithinLimits"},
+		"maxAge":            {[]string{"replicas: 4", "replicas: 2, maxAge: 10m", "Instances: 8", "Instances: 4"}, false, 2, 4, "MaxInstances"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inLab(t, func(l *lab) {
+				first := l.start(l.exclusive())
+				theirs, copied := l.has(4), l.exclusive(c.edit...)
+				copied.Exclusive = !c.dropsField
+				second := l.start(copied)
+				l.warns(second, "--adopt", true)
+				l.wait(25 * time.Minute)
+				l.keeps(theirs, c.instances)
+				l.poolIs(second, c.ready, c.limit)
+				l.poolIs(first, 4, "WithinLimits")
+				l.warns(first, "--adopt", c.instances > 4)
+				l.check(second.Close())
+
+				began, confirmed := time.Now(), 0
+				err := service.Down(l.t.Context(), copied, service.DownOptions{Confirm: func(all []*proxy.Proxy) error { confirmed = len(all); return nil }})
+				if took := time.Since(began); !strings.Contains(fmt.Sprint(err), theirs[0].ID) || took > time.Minute || confirmed != c.instances-4 {
+					t.Errorf("Down asks for %d instances, and returns %v after %v", confirmed, err, took)
+				}
+				l.keeps(theirs, 4)
+			})
+		})
+	}
+}
+
+func TestPoolFindsItsInstancesAgain(t *testing.T) {
+	for _, exclusive := range []bool{false, true} {
+		inLab(t, func(l *lab) {
+			lost, next := l.install("p"), l.install("p")
+			lost.Exclusive, next.Exclusive = exclusive, exclusive
+			s := l.start(lost)
+			l.replaceMembers(s)
+			l.check(s.Close())
+			before := l.has(4)
+			l.poolIs(l.start(next), 4, "WithinLimits")
+			l.keeps(before, 4)
+		})
+	}
+}
+
+func TestPoolGrowsWithoutAList(t *testing.T) {
+	inLab(t, func(l *lab) {
+		l.listHangs.Store(true)
+		s := l.start(l.exclusive())
+		l.poolIs(s, 4, "WithinLimits")
+		ctx, cancel := context.WithTimeout(l.t.Context(), 5*time.Second)
+		defer cancel()
+		if _, err := s.UnmanagedInstances(ctx); err == nil {
+			t.Error("a silent provider passes for one without further instances")
+		}
+	})
+}
+
+func TestAdoptionTakesWhatExistsAtTheStart(t *testing.T) {
+	for _, marked := range []bool{false, true} {
+		inLab(t, func(l *lab) {
+			lost, c := l.install("p"), l.exclusive("replicas: 4", "replicas: 2")
+			lost.Exclusive = marked
+			l.run(lost)
+			c.Adopt = true
+			s := l.start(c)
+			l.warns(s, "--adopt", false)
+			l.wait(15 * time.Minute)
+			l.has(2)
+
+			later := l.install("q")
+			later.Exclusive = marked
+			l.edit(later, "replicas: 4", "replicas: 1")
+			l.run(later)
+			l.wait(25 * time.Minute)
+			l.warns(s, "--adopt", true)
+			l.check(s.Close())
+			c.Adopt = false
+			l.down(c, "another owner")
+			l.has(1)
+		})
+	}
+}
+
+func TestTurningTheFieldOnAndOffReplacesNothing(t *testing.T) {
+	inLab(t, func(l *lab) {
+		c := l.install("p")
+		l.run(c)
+		for n := 4; n < 8; n++ {
+			before := l.has(n)
+			c.Exclusive = !c.Exclusive
+			l.edit(c, fmt.Sprint("replicas: ", n), fmt.Sprint("replicas: ", n+1))
+			s := l.start(c)
+			l.keeps(before, n+1)
+			l.warns(s, "--adopt", false)
+			l.warns(s, fmt.Sprintf("unmarked (%d)", 2+n/2), c.Exclusive)
+			l.check(s.Close())
+		}
+		l.down(c)
+		l.has(0)
+	})
+}
+
+func TestExclusiveFleetInheritsAnUnansweredCreate(t *testing.T) {
+	inLab(t, func(l *lab) {
+		c := l.install("p")
+		l.loseAnswers.Store(true)
+		l.run(c)
+		l.has(1)
+		l.loseAnswers.Store(false)
+		c.Exclusive = true
+		l.run(c)
+		l.down(c)
+		l.has(0)
+	})
+}
+
+func TestBackupKeepsTheOwner(t *testing.T) {
+	inLab(t, func(l *lab) {
+		s, restored := l.start(l.exclusive()), l.exclusive()
+		file, err := os.Create(restored.StateFile)
+		l.check(err)
+		l.check(errors.Join(s.State().Backup(file), file.Close(), s.Close()))
+		l.down(restored)
+		l.has(0)
+	})
+}
+
+// sharedLog stands for a log in an engine.
+type sharedLog struct{ handover.Log }
+
+func (*sharedLog) Ready() error { return nil }
+
+func TestStandbyHasTheSameOwner(t *testing.T) {
+	inLab(t, func(l *lab) {
+		c := l.install("p")
+		l.run(c)
+		c.Exclusive, c.Lease.Log = true, new(sharedLog)
+		l.edit(c, "replicas: 4", "replicas: 5")
+		l.run(c)
+		c.Lease.Log = new(sharedLog) // the engine was emptied
+		l.run(c)
+
+		standby := l.exclusive("replicas: 4", "replicas: 6")
+		standby.Lease.Log = c.Lease.Log
+		l.run(standby)
+		owners := map[string]int{}
+		for _, in := range l.has(6) {
+			owners[in.Marks.Owner()]++
+		}
+		if len(owners) != 2 || owners[""] != 4 {
+			t.Errorf("the instances have the owners %v", owners)
+		}
+		l.down(standby) // it reads only the state file
+		l.has(0)
+	})
+}
+
+// flakyOwners is the store of an importer.
+type flakyOwners struct {
+	works atomic.Bool
+	text  string
+}
+
+func (o *flakyOwners) AmendOwners(_ context.Context, change func(string) (string, error)) (err error) {
+	if !o.works.Load() {
+		return errors.New("forbidden")
+	}
+	o.text, err = change(o.text)
+	return err
+}
+
+func TestOnlyAnExclusiveFleetWaitsForItsOwners(t *testing.T) {
+	for exclusive, early := range map[bool]int{true: 0, false: 1} {
+		inLab(t, func(l *lab) {
+			c, store, owners := l.install("p"), proxy.NewMemory(proxy.MemoryConfig{Fleet: "my-fleet"}), new(flakyOwners)
+			_, err := store.Put(l.t.Context(), proxy.Key{Namespace: "default", Name: "one"}, proxy.Declaration{Spec: proxy.Spec{Provider: "lab"}}, "test")
+			l.check(err)
+			c.StateFile, c.Store = "", store
+			c.Documents = service.Documents{Loaded: &manifest.Set{Configuration: &manifest.Configuration{Exclusive: &exclusive}}}
+			if s, err := service.New(c); (err != nil) != exclusive || err == nil && s.Close() != nil {
+				t.Errorf("exclusive: %v; without Owners, New returns %v", exclusive, err)
+			}
+			c.Owners = owners
+			s := l.start(c)
+			l.has(early)
+			l.warns(s, "owners", exclusive)
+			owners.works.Store(true)
+			l.wait(2 * time.Minute)
+			l.has(1)
+			l.warns(s, "owners", false)
+		})
+	}
+}
+
+func TestDownAdoptsWhatWasConfirmed(t *testing.T) {
+	for _, hasState := range []bool{false, true} {
+		inLab(t, func(l *lab) {
+			l.run(l.exclusive())
+			l.run(l.install("q"))
+			c, refusal := l.exclusive(), errors.New("no")
+			if hasState {
+				l.run(c)
+			}
+			adopt := func(answer func() error) error {
+				adopting := c
+				adopting.Adopt = true
+				return service.Down(l.t.Context(), adopting, service.DownOptions{Confirm: func(all []*proxy.Proxy) error {
+					if len(all) != 8 {
+						t.Errorf("%d instances are listed", len(all))
+					}
+					return answer()
+				}})
+			}
+			if err := adopt(func() error { return refusal }); !errors.Is(err, refusal) {
+				t.Errorf("got %v after a refusal", err)
+			}
+			l.has(8)
+			err := adopt(func() error { l.run(l.install("later")); return nil })
+			if !strings.Contains(fmt.Sprint(err), l.has(4)[0].ID) {
+				t.Errorf("got %v, want the instances that appeared later", err)
+			}
+			c.Adopt = true
+			l.down(c)
+			l.has(0)
+		})
+	}
+}
+
+func TestDownNamesAnAdoptedInstanceThatStays(t *testing.T) {
+	inLab(t, func(l *lab) {
+		l.run(l.exclusive())
+		c, id := l.exclusive(), l.has(4)[0].ID
+		c.Adopt = true
+		l.silent.Store(id)
+		l.down(c, id, "not confirmed")
+		l.has(1)
+	})
+}
+
+func TestDownDoesNotWaitForAnUnknownProvider(t *testing.T) {
+	inLab(t, func(l *lab) {
+		c := l.install("p")
+		l.run(c)
+		c.Providers[0].Name = "renamed"
+		began := time.Now()
+		l.down(c, `no provider "lab"`)
+		if took := time.Since(began); took > time.Second {
+			t.Errorf("it took %v", took)
+		}
+		c.Providers[0].Name = "lab"
+		l.down(c)
+		l.has(0)
+	})
+}
