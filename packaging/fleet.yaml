@@ -5,6 +5,7 @@ kind: FleetConfiguration
 # Providers of virtual machines need an ID that no other fleet on their backend has. Choose it before the first start, or later
 # copy the generated one from the log.
 # fleetID: my-fleet
+# exclusive: true
 healthCheck:
   url: https://www.gstatic.com/generate_204
 providers:

@@ -1,6 +1,7 @@
 apiVersion: crawl.example.com/v1alpha1
 kind: FleetConfiguration
-fleetID: crawl
+fleetID: crawl # choose your own
+exclusive: true
 providers:
 - name: pods
   type: pod

@@ -3,7 +3,8 @@ image:
   repository: registry.example.com/proxyfleet
   tag: v1
 fleet:
-  fleetID: crawl
+  fleetID: crawl # choose your own
+  exclusive: true
   providers:
   - name: pods
     type: pod

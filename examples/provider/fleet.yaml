@@ -1,7 +1,8 @@
 # A fleet on the example cloud: see README.md.
 apiVersion: crawl.example.com/v1alpha1
 kind: FleetConfiguration
-fleetID: tutorial
+fleetID: tutorial # choose your own
+exclusive: true
 healthCheck:
   url: http://127.0.0.1:9080/healthz
   interval: 5s
