@@ -31,6 +31,8 @@ targets:
 - {name: example.info, repeat: post}
 # Added in 0.7.0.
 - {name: example.de, selector: {country: DE}}
+# Added in 0.10.0.
+- {name: example.fr, pace: none}
 # Added in 0.4.0.
 byteLimits:
 - {name: vendor, selector: {tier: bought}, bytes: 1.5GB, per: month}
