@@ -46,9 +46,10 @@ type storedByFourth struct {
 	storedByThird
 	Written     time.Time
 	Server, Run learned
-	Direct      *learned // by a run with --direct-first; since 0.8.0
-	Described   string   // the ID of a lease that is to end with finish; since 0.6.0
-	Transient   []string // the IDs of leases with "Prefer: transient"; since 0.9.0
+	Direct      *learned     // by a run with --direct-first; since 0.8.0
+	Described   string       // the ID of a lease that is to end with finish; since 0.6.0
+	Transient   []string     // the IDs of leases with "Prefer: transient"; since 0.9.0
+	HiddenPace  *client.Pace // of unpaced.test, before its rule; since 0.10.0
 
 	storedNetwork
 	folder string // has what the release wrote, in the form of thirdRelease. cache is that of a run with a command
@@ -180,6 +181,9 @@ func (was storedByFourth) checkServer(t *testing.T) {
 	was.Server.checkByteLimits(t, s.client, restored)
 	if none, ok := errors.AsType[*lease.NoMatch](err); !ok || none.Closed != 1 {
 		t.Errorf("a request for the proxy at its byte limit: got %v, want a refusal for that reason", err)
+	}
+	if was.HiddenPace != nil {
+		s.checkUnpaced(p, *was.HiddenPace)
 	}
 }
 
