@@ -14,7 +14,7 @@ func decideForeign(f *facts, s *status) step {
 	got := f.instance
 	inService := f.recorded() && provisioned(s.Status).Status == proxy.True && got.State == provider.Running
 	switch {
-	case f.external() && f.mayAbandon():
+	case f.external():
 		return forget(f, s)
 	case got.State == provider.Stopped:
 		return waitForName(f, s, "has stopped")
@@ -24,6 +24,16 @@ func decideForeign(f *facts, s *status) step {
 		return keep(f, s, note{provider.NameTaken, nameTaken(got, "lacks the latest edit")})
 	}
 	return waitForName(f, s, "has other settings")
+}
+
+// waitForProof ignores a foreign instance that may hide one of this fleet.
+func waitForProof(f *facts, s *status) step {
+	if provisioned(s.Status).Status == proxy.True { // until the answer counts, the probes decide
+		s.applyHealth(f.health)
+	} else {
+		s.setNotProvisioned(ReasonProvisioning, settleMessage(f))
+	}
+	return wait(f.intervals.ProvisioningPoll)
 }
 
 // waitForName waits until a foreign instance that cannot serve is gone or adopted.
@@ -39,7 +49,7 @@ func nameTaken(in provider.Instance, problem string) string {
 
 // decideAbandon removes a record that is being deleted, and leaves its foreign instance.
 func decideAbandon(f *facts, s *status) step {
-	if f.mayAbandon() {
+	if !f.unproven() {
 		return step{action: actionRemoveFinalizer, after: f.intervals.Requeue}
 	}
 	s.setNotProvisioned(ReasonDeleting, settleMessage(f))

@@ -10,6 +10,9 @@ import (
 
 // decidePresent handles an instance that the provider has: it is awaited, replaced, deleted or kept.
 func decidePresent(f *facts, s *status) step {
+	if f.unproven() {
+		return waitForProof(f, s)
+	}
 	got := f.instance
 	s.setInstance(got, f.foreign)
 	switch {

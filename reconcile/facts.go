@@ -26,6 +26,7 @@ type facts struct {
 	instance      provider.Instance // the answer to Get or Create
 	instanceErr   error             // their error, or errNotAsked
 	foreign       bool              // the instance has another owner; without an answer, the one in the status has
+	heldForeign   bool              // the instance in the status has another owner
 	ended         bool              // see Snapshot.Ended
 	fullID        string            // the value for proxy.InstanceIDAnnotation
 
@@ -37,6 +38,7 @@ type facts struct {
 	// act adds these.
 	permitErr    error // why the limiter gave no permit
 	createCalled bool  // instance and instanceErr are the answer to Create
+	firstCreate  bool  // that Create was the first for its ID
 	unusedID     bool  // see Reconciler.unusedID
 	deleteErr    error // why Delete failed
 }
@@ -69,9 +71,9 @@ func (f *facts) recorded() bool {
 	return f.instance.Incarnation == f.record.Status.Instance.Incarnation
 }
 
-// mayAbandon reports whether the record may give up the ID of its foreign instance. An answer that the status does not confirm may
-// be stale, and hide an instance of this fleet.
-func (f *facts) mayAbandon() bool { return f.recorded() || f.settled() }
+// unproven reports whether the answer is a foreign instance that may hide one of this record: it may be stale, or an earlier Create
+// may still take effect. The status never takes such an answer, so a foreign instance in it is proof until the next intent.
+func (f *facts) unproven() bool { return f.foreign && !f.firstCreate && !f.heldForeign && !f.settled() }
 
 // sameID reports whether the spec asks for the provider, account and ID of the last attempt.
 func (f *facts) sameID() bool {

@@ -66,14 +66,18 @@ func (r *Reconciler) observeInstance(ctx context.Context, f *facts, prov provide
 	}
 }
 
-// observeOwner finds out whether the newest instance that is known is foreign.
+// observeOwner finds out whether the instance in the status, and the newest one that is known, are foreign.
 func (r *Reconciler) observeOwner(f *facts) {
-	in := f.instance
-	if f.instanceErr != nil {
-		known := f.record.Status.Instance
-		in = provider.Instance{ID: known.FullID(), Incarnation: known.Incarnation, Marks: provider.Marks{Fleet: r.Fleet, UID: f.record.UID, Hash: known.Hash}}
+	known := f.record.Status.Instance
+	foreign := func(in provider.Instance) bool {
+		return known.ID != "" && in.Incarnation != "" && !r.Ownership(providerName(f.record)).Owns(in)
 	}
-	f.foreign = f.record.Status.Instance.ID != "" && in.Incarnation != "" && !r.Ownership(providerName(f.record)).Owns(in)
+	f.heldForeign = foreign(provider.Instance{ID: known.FullID(), Incarnation: known.Incarnation,
+		Marks: provider.Marks{Fleet: r.Fleet, UID: f.record.UID, Hash: known.Hash}})
+	f.foreign = f.heldForeign
+	if f.instanceErr == nil {
+		f.foreign = foreign(f.instance)
+	}
 }
 
 // unusedID reports whether the first Create for an ID has certainly created nothing, and Get cannot ask about that ID either, as in a
@@ -109,7 +113,7 @@ func (r *Reconciler) observeLeases(f *facts) {
 func (r *Reconciler) observeHealth(f *facts) {
 	incarnation := f.record.Status.Instance.Incarnation
 	switch {
-	case f.instanceErr == nil:
+	case f.instanceErr == nil && !f.unproven():
 		incarnation = f.instance.Incarnation
 	case f.record.Status.Instance.ID == "" && f.desired.incarnation != "":
 		incarnation = f.desired.incarnation
