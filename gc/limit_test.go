@@ -44,6 +44,12 @@ func TestDeletionLimit(t *testing.T) {
 				b.add(in)
 			}
 		}},
+		{name: "what other owners have does not make a part smaller", live: 10, orphans: 5, left: 115, also: func(b *backend, _ *records) {
+			b.add(ownedBy(rival, olds("theirs", 100))...)
+		}},
+		{name: "what other owners have is no orphan", orphans: 3, left: 10, also: func(b *backend, _ *records) {
+			b.add(ownedBy(rival, olds("theirs", 10))...)
+		}},
 		{name: "what others have does not make a part smaller", live: 10, orphans: 5, left: 115, also: func(b *backend, _ *records) {
 			for _, in := range olds("theirs", 100) {
 				in.Marks.Fleet = "theirs"

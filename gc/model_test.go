@@ -43,11 +43,14 @@ type world struct {
 	broken   map[string]bool // providers that cannot be listed
 	blind    bool            // the records cannot be read
 	made     int
+	owner    string            // "" unless the fleet is exclusive
+	adopted  map[string]bool   // owners
+	creators map[string]string // owners, by hash mark
 }
 
 func newWorld(t *testing.T, data []byte) *world {
 	w := &world{T: t, dice: &dice{data}, records: &records{held: map[string]gc.Held{}}, backends: map[string]*backend{},
-		allowed: map[string]int{}, broken: map[string]bool{}}
+		allowed: map[string]int{}, broken: map[string]bool{}, adopted: map[string]bool{}, creators: map[string]string{}}
 	for _, name := range []string{"a", "b"} {
 		w.backends[name] = &backend{beforeList: func(context.Context) error {
 			if w.broken[name] {
@@ -62,7 +65,11 @@ func newWorld(t *testing.T, data []byte) *world {
 		}
 		return nil
 	}
-	w.sweeper = sweeper(t, w.records, w.backends)
+	w.sweeper = sweeper(t, w.records, w.backends, func(c *gc.Config) {
+		c.Ownership = func(string) provider.Ownership {
+			return provider.Ownership{Owner: w.owner, Adopted: func(in provider.Instance) bool { return w.adopted[in.Marks.Owner()] }}
+		}
+	})
 	return w
 }
 
@@ -86,9 +93,28 @@ func (w *world) step() {
 	case 9:
 		w.broken[w.name()] = w.n(4) == 0
 		w.blind = w.n(8) == 0
+		if w.n(4) == 0 {
+			w.loseState()
+		}
 	default:
 		w.sweep()
 	}
+}
+
+// loseState starts again as an exclusive fleet without records, which may adopt what it had.
+func (w *world) loseState() {
+	clear(w.records.held)
+	w.adopted[w.owner] = true
+	if w.n(3) == 0 {
+		clear(w.adopted)
+	}
+	w.owner = fmt.Sprintf("%016x", 1+len(w.data))
+}
+
+// ours reports whether this installation has created or adopted an instance.
+func (w *world) ours(in provider.Instance) bool {
+	creator := w.creators[in.Marks.Hash]
+	return in.Marks.Fleet == fleetID && (creator == w.owner || w.adopted[creator])
 }
 
 func (w *world) name() string { return pick(w.dice, "a", "b") }
@@ -111,6 +137,7 @@ func (w *world) make() {
 	w.made++
 	in := provider.Instance{ID: w.id(), Incarnation: fmt.Sprint("i", w.made), Created: time.Now(),
 		Marks: provider.Marks{Fleet: fleetID, UID: w.uid()}, State: pick(w.dice, provider.Running, provider.Stopped, provider.Provisioning)}
+	creator := w.owner
 	switch w.n(16) {
 	case 0:
 		in.Created = time.Time{}
@@ -122,7 +149,13 @@ func (w *world) make() {
 		in.State = provider.Terminating
 	case 4:
 		in.Created = in.Created.Add(time.Hour)
+	case 5:
+		creator = rival
+	case 6:
+		creator = ""
 	}
+	in.Marks.Hash = hashMark(creator)
+	w.creators[in.Marks.Hash] = creator
 	b := w.backends[w.name()]
 	for range 1 + w.n(4)/3 { // some are listed twice
 		b.add(in)
@@ -168,7 +201,7 @@ func (w *world) after(name string, all []provider.Instance) []provider.Instance 
 	ours, goes := map[identity]bool{}, map[identity]bool{}
 	for _, in := range all {
 		which := identity{in.ID, in.Incarnation}
-		if in.Marks.Fleet == fleetID {
+		if w.ours(in) {
 			ours[which] = true
 		}
 		if !w.deletable(in) || w.owned(name, in) {
@@ -185,7 +218,7 @@ func (w *world) after(name string, all []provider.Instance) []provider.Instance 
 
 func (w *world) deletable(in provider.Instance) bool {
 	known := in.Marks.UID != "" && in.Incarnation != "" && !in.Created.IsZero()
-	return known && in.Marks.Fleet == fleetID && in.State != provider.Terminating && time.Since(in.Created) >= 10*time.Minute
+	return known && w.ours(in) && in.State != provider.Terminating && time.Since(in.Created) >= 10*time.Minute
 }
 
 // owned reports whether a record has or may come to have an instance.
@@ -209,7 +242,7 @@ func (w *world) run() {
 func TestModel(t *testing.T) {
 	testenv.Simulation(t)
 	deletes := 0
-	for seed := range uint64(80) {
+	for seed := range uint64(120) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		data := make([]byte, 400)
 		for i := range data {
@@ -229,7 +262,7 @@ func TestModel(t *testing.T) {
 			t.Fatalf("seed %d", seed)
 		}
 	}
-	if deletes < 300 {
+	if deletes < 400 {
 		t.Errorf("%d deletions show nothing", deletes)
 	}
 	t.Logf("%d deletions", deletes)

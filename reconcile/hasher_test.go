@@ -180,7 +180,14 @@ func TestMatches(t *testing.T) {
 	h := NewHasher("crawl")
 	spec := proxy.Spec{Provider: "local"}
 	own := h.Hash("uid-1", spec, proxy.Inputs{})
+	same, other := "v2-"+own[len("v1-"):], "v2-"+strings.Repeat("a", 32)
 	for mark, want := range map[string]bool{
+		same + "-0123456789abcdef":    true,
+		other + "-0123456789abcdef":   false,
+		other:                         true,
+		other + "-0123456789abcde":    true,
+		other + "-0123456789abcdef-x": true,
+
 		own: true,
 		h.Hash("uid-1", proxy.Spec{}, proxy.Inputs{}): false,
 		strings.ToUpper(own):                          false,
