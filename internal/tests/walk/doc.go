@@ -4,5 +4,8 @@
 // instances without an owner, and unwanted deletions; at the end of each history, when all faults have stopped, everything must
 // be as the specs ask for.
 //
+// Some histories have a second installation with the same fleet ID, or lose their state. The judge knows who has created each
+// instance, whatever its marks say, and no other installation may delete it without an adoption.
+//
 // The walks are themselves tested: a naive state machine must fail, and so must the real one with any protection removed.
 package walk

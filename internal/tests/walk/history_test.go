@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"time"
 
 	"github.com/proxyfleet/fleet/health"
@@ -28,9 +29,12 @@ type setting struct {
 	steps   int
 	quick   bool // many passes to a tick, where the others have few
 	machine machine
-	paced   bool // edits come to all proxies at once, and the judge counts how many are out
-	moves   bool // each process starts in a random account
-	mixed   bool // some of these are of release 0.2.0; otherwise operators drop annotations
+	paced   bool   // edits come to all proxies at once, and the judge counts how many are out
+	moves   bool   // each process starts in a random account
+	mixed   bool   // some of these are of release 0.2.0; otherwise operators drop annotations
+	rival   string // a second installation beside an exclusive one: "exclusive", or "plain" if it has no owner
+	loses   bool   // the first installation is exclusive, and loses its state at times
+	brief   bool   // proxies are often deleted before their creates have settled
 }
 
 // pass is one pass of a state machine. It returns the time until the next, or zero to wait for an event.
@@ -55,6 +59,11 @@ type history struct {
 	serving map[proxy.Key]bool
 	out     map[proxy.Key]bool // of service, because their instance was deleted
 	next    map[proxy.Key]*due // in the quiet end
+
+	self     *installation
+	other    *history // the rival, in the same world and with the same tally
+	killed   func(*thread, *inst)
+	collects bool // it has garbage collection
 }
 
 // due is when the next pass over a proxy is due.
@@ -67,40 +76,81 @@ type due struct {
 // begin makes a world and an empty store.
 func begin(seed uint64, s setting, hasher *reconcile.Hasher) *history {
 	rng := rand.New(rand.NewPCG(seed, 7))
-	h := &history{setting: s, rng: rng, world: newWorld(rng, s.nature), secrets: secrets{"s0": "0", "s1": "0"}, tally: tally{},
-		hasher: hasher, began: time.Now(), serving: map[proxy.Key]bool{}, out: map[proxy.Key]bool{}, next: map[proxy.Key]*due{}}
-	h.store = newRecords(h.secrets, s.stable)
-	h.world.killed = h.kill
-	for i := range s.proxies {
-		k := proxy.Key{Namespace: "d", Name: fmt.Sprint("p", i)}
-		h.keys = append(h.keys, k)
-		h.store.note(k)
-		h.next[k] = &due{wake: true}
+	h := newSide(s, newWorld(rng, s.nature), tally{}, hasher, s.shared())
+	if s.rival != "" {
+		h.other = newSide(s, h.world, h.tally, hasher, s.rival == "exclusive")
 	}
 	return h
 }
 
-// walk runs one history: random steps, then a period without faults, after which the fleet must match the specs.
+// newSide makes one installation in a world.
+func newSide(s setting, w *world, t tally, hasher *reconcile.Hasher, exclusive bool) *history {
+	h := &history{setting: s, rng: w.rng, world: w, secrets: secrets{"s0": "0", "s1": "0"}, tally: t, self: w.install(exclusive),
+		hasher: hasher, began: time.Now(), serving: map[proxy.Key]bool{}, out: map[proxy.Key]bool{}, next: map[proxy.Key]*due{}}
+	h.killed = h.kill
+	for i := range s.proxies {
+		h.keys = append(h.keys, proxy.Key{Namespace: "d", Name: fmt.Sprint("p", i)})
+	}
+	h.emptyStore()
+	return h
+}
+
+func (h *history) emptyStore() {
+	h.store = newRecords(h.secrets, h.stable)
+	for _, k := range h.keys {
+		h.store.note(k)
+		h.next[k] = &due{wake: true}
+	}
+}
+
+// walk runs one history, after which the fleet must match the specs.
 func walk(seed uint64, s setting, hasher *reconcile.Hasher, trace func(string, ...any)) tally {
 	h := begin(seed, s, hasher)
-	h.trace = trace
-	for range s.leaders {
-		h.procs = append(h.procs, h.boot(h.lifetime(), s.stale, s.skew))
+	h.wander(trace)
+	for _, side := range h.sides() {
+		side.verdict()
 	}
-	for range s.steps {
-		h.step()
-	}
-	for _, p := range h.procs {
-		p.kill()
-	}
-	h.calm()
-	h.settle(500)
-	h.verdict()
 	h.tally[creates] = h.world.made
 	if h.world.twice {
 		h.once(tokenTwice)
 	}
 	return h.tally
+}
+
+// wander makes the random steps, and then a period without faults.
+func (h *history) wander(trace func(string, ...any)) {
+	for _, side := range h.sides() {
+		side.trace = trace
+		side.start()
+	}
+	for range h.steps {
+		if h.loses {
+			h.mishap()
+		}
+		if h.other != nil && h.rng.IntN(2) == 0 {
+			h.other.step()
+		} else {
+			h.step()
+		}
+	}
+	for _, side := range h.sides() {
+		side.stop()
+		side.calm()
+	}
+	h.settle(500)
+}
+
+func (h *history) start() {
+	for range h.leaders {
+		h.procs = append(h.procs, h.boot(h.lifetime(), h.stale, h.skew))
+	}
+}
+
+func (h *history) stop() {
+	for _, p := range h.procs {
+		p.kill()
+	}
+	h.procs = nil
 }
 
 // lifetime returns the number of effects after which a process dies.
@@ -113,7 +163,7 @@ func (h *history) lifetime() int {
 
 // boot starts a process that reconciles.
 func (h *history) boot(left, stale, skew int) *process {
-	p := &process{left: left}
+	p := &process{left: left, side: h, of: h.self}
 	if h.moves {
 		p.account, p.released = accounts[h.rng.IntN(len(accounts))], h.mixed && h.rng.IntN(2) == 0
 	}
@@ -159,9 +209,9 @@ func (h *history) reconcile(do pass, k proxy.Key) {
 func (h *history) step() {
 	k := h.keys[h.rng.IntN(len(h.keys))]
 	switch x := h.rng.IntN(40); {
-	case x == 0:
+	case x == 0, x == 11 && h.brief:
 		h.edit(k)
-	case x == 1 && h.rng.IntN(3) == 0 && !h.paced:
+	case x == 1 && h.rng.IntN(3) == 0 && !h.paced, x == 12 && h.brief:
 		_ = h.store.Delete(context.Background(), k)
 		h.store.note(k)
 		h.log("%s: declared no more", k.Name)
@@ -291,10 +341,11 @@ func (h *history) annotate(k proxy.Key, name, value string) {
 	h.store.note(k)
 }
 
-// skip abandons the instance of a record that is being deleted, and its pending creates.
+// skip abandons the instance of a record that is being deleted, and its pending creates. It goes by the UID, so it would excuse
+// the leaks of other installations too.
 func (h *history) skip(k proxy.Key) {
 	p := h.store.now(k)
-	if p == nil || !p.Deleting || h.rng.IntN(2) == 0 {
+	if p == nil || !p.Deleting || h.shared() || h.rng.IntN(2) == 0 {
 		return
 	}
 	h.annotate(k, proxy.SkipCleanupAnnotation, "true")
@@ -330,32 +381,42 @@ func (h *history) calm() {
 	}
 }
 
-// settle advances time with one leader whose reads are current. A pass runs only when it is due or the record has changed.
+// settle advances time with one leader on each side, whose reads are current.
 func (h *history) settle(ticks int) {
-	p := h.boot(-1, 0, 0)
-	defer p.kill()
-	t := p.threads[0]
+	var leaders []*process
+	for _, side := range h.sides() {
+		p := side.boot(-1, 0, 0)
+		defer p.kill()
+		leaders = append(leaders, p)
+	}
 	for range ticks {
-		for _, k := range h.keys {
-			d, now := h.next[k], h.store.now(k)
-			changed := (now == nil) != (d.last == nil) || now != nil && (now.Version != d.last.Version || now.UID != d.last.UID)
-			if !changed && !d.wake && (d.at.IsZero() || time.Now().Before(d.at)) {
-				continue
-			}
-			d.last = now
-			keys := h.keys
-			h.keys = []proxy.Key{k} // a thread draws from these
-			t.pass()
-			h.keys = keys
+		for _, p := range leaders {
+			p.side.runDue(p.threads[0])
+			p.side.judge()
 		}
-		h.judge()
 		h.world.tick()
+	}
+}
+
+// runDue makes a pass over each proxy that is due, or whose record has changed.
+func (h *history) runDue(t *thread) {
+	for _, k := range h.keys {
+		d, now := h.next[k], h.store.now(k)
+		changed := (now == nil) != (d.last == nil) || now != nil && (now.Version != d.last.Version || now.UID != d.last.UID)
+		if !changed && !d.wake && (d.at.IsZero() || time.Now().Before(d.at)) {
+			continue
+		}
+		d.last = now
+		keys := h.keys
+		h.keys = []proxy.Key{k} // a thread draws from these
+		t.pass()
+		h.keys = keys
 	}
 }
 
 func (h *history) log(format string, args ...any) {
 	if h.trace != nil {
-		h.trace("%4d "+format, append([]any{h.world.now}, args...)...)
+		h.trace("%4d %2s "+format, append([]any{h.world.now, strings.TrimLeft(h.self.mark, "0")}, args...)...)
 	}
 }
 
@@ -381,6 +442,7 @@ func real(h *history, c *cache, providers map[string]provider.Provider) pass {
 func reconciler(h *history, c *cache, providers map[string]provider.Provider) *reconcile.Reconciler {
 	return &reconcile.Reconciler{
 		Fleet: fleetID, Store: c, Providers: providers, Hasher: h.hasher, Health: verdicts{h.world}, Started: time.Now(),
+		Ownership: h.self.ownership,
 		Intervals: reconcile.Intervals{ProvisioningPoll: tick, DeletionPoll: tick, DriftPoll: 12 * tick, Requeue: time.Second, Call: 4 * tick,
 			FirstRetry: tick, LastRetry: 20 * tick, QuotaRetry: 20 * tick, PermanentRetry: 40 * tick, Stable: 40 * tick, Drain: 4 * tick},
 	}

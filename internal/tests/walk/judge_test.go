@@ -21,6 +21,7 @@ const (
 	raced       = "raced"       // deletion of an instance that became desired after that check; no flaw
 	inherited   = "inherited"   // a proxy is Ready by the verdict on another instance
 	crowded     = "crowded"     // more proxies out of service at once than the pace allows
+	trespassed  = "trespassed"  // deletion of an instance of another installation
 	creates     = "creates"     // all instances made; no flaw
 )
 
@@ -69,7 +70,7 @@ func (h *history) judge() {
 	}
 	per := map[string]int{}
 	for _, i := range h.world.insts {
-		if h.abandoned(i) {
+		if i.creator != h.self || h.abandoned(i) {
 			continue
 		}
 		if per[i.Marks.UID]++; per[i.Marks.UID] > 1 {
@@ -108,6 +109,16 @@ func (h *history) abandoned(i *inst) bool {
 	return true
 }
 
+// deleted judges a delete that takes effect. One that a lost state has sent cannot be held against the present records.
+func (h *history) deleted(by *thread, i *inst) {
+	switch {
+	case !by.of.owns(i):
+		h.count(trespassed)
+	case by.of == h.self:
+		h.killed(by, i)
+	}
+}
+
 // kill judges a delete by the reconciler.
 func (h *history) kill(by *thread, i *inst) {
 	h.log("kill %s of %s", i.Incarnation, i.built)
@@ -144,7 +155,7 @@ func (h *history) keeps(p *proxy.Proxy, in proxy.Inputs, unresolved bool, i *ins
 func (h *history) verdict() {
 	good := map[proxy.Key]int{}
 	for _, i := range h.world.insts {
-		if h.abandoned(i) {
+		if !h.answersFor(i) || h.abandoned(i) {
 			continue
 		}
 		k, p := h.owner(i)
@@ -170,6 +181,10 @@ func (h *history) verdict() {
 		external := p.Spec.Mode == proxy.External
 		there := external && p.Status.Phase == proxy.Probing && p.Status.Instance.Host == p.Spec.Endpoint.Host ||
 			!external && p.Status.Phase == proxy.Ready && good[k] == 1
+		if i := h.held(p); i != nil && !external && !h.self.owns(i) {
+			in, _ := h.store.Memory.Inputs(context.Background(), p)
+			there = h.copes(p, in, i)
+		}
 		if p.Deleting || !there {
 			h.log("%s: %+v", k.Name, p.Status)
 			h.once(stuck)

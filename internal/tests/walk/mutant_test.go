@@ -52,6 +52,13 @@ var mutants = []mutant{
 	{"Delete without an incarnation", "delete", "instanceRef(f.record, f.fullID)",
 		"provider.Ref{ID: f.record.Status.Instance.ID, UID: f.record.UID}", reconcilerWalk("quick, two leaders")},
 	{"replacements without a limit", "checkRetireLocked", "retiring < limit", "true", reconcilerWalk("paced")},
+	{"a foreign instance replaced", "decidePresent", "decideForeign(f, s)", "decideReplace(f, s)", reconcilerWalk("rival")},
+	{"a foreign instance deleted with the record", "decideDelete", "decideAbandon(f, s)", "step{action: actionDelete, after: f.intervals.DeletionPoll}", reconcilerWalk("rival")},
+	{"a foreign instance deleted unread", "decideUnreadable", "f.foreign", "false", reconcilerWalk("rival, permanent Get")},
+	{"a foreign owner not recorded", "setInstance", "cmp.Or(in.Marks.Owner(), mark.UnknownOwner)",
+		"cmp.Or(in.Marks.Owner(), mark.Owner(s.Instance.Hash))", reconcilerWalk("plain rival, permanent Get")},
+	{"a foreign instance left unsettled", "decideAbandon", "f.unproven()", "false", reconcilerWalk("rival, brief proxies")},
+	{"a foreign instance recorded unsettled", "decidePresent", "f.unproven()", "false", reconcileTest("TestAForeignInstanceNeedsProof")},
 }
 
 var sweepMutants = []mutant{
@@ -74,6 +81,9 @@ var sweepMutants = []mutant{
 	{"a fuller ID is another instance", "claim", "provider.Completes(v.ID, held.ID)", "false", gcTest("TestVerdicts")},
 	{"duplicates kept", "unclaimed", "r == Stray", "false", sweeperWalk("delays without a bound")},
 	{"orphans kept", "unclaimed", "r == Orphan", "false", sweeperWalk("delays without a bound")},
+	{"foreign instances collected", "verdict", "j.ownership.Owns(in)", "true", sweeperWalk("rival")},
+	{"adopted instances kept", "verdict", "j.ownership.Owns(in)", "in.Marks.Owner() == j.ownership.Owner", sweeperWalk("lost state")},
+	{"foreign instances raise the limit", "plan", "verdict.Reason != OtherOwner", "true", gcTest("TestDeletionLimit")},
 }
 
 // detector is the test that must fail for a mutant.
@@ -88,6 +98,10 @@ func reconcilerWalk(kind string) detector {
 
 func sweeperWalk(kind string) detector {
 	return detector{".", "^TestSwept$/" + subtest(kind), `--- FAIL: .*`}
+}
+
+func reconcileTest(name string) detector {
+	return detector{"../../../reconcile", "^" + name + "$", `--- FAIL: .*`}
 }
 
 func gcTest(name string) detector { return detector{"../../../gc", "^" + name + "$", `--- FAIL: .*`} }

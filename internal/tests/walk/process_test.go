@@ -15,6 +15,8 @@ type process struct {
 	left    int // effects until death; negative: never
 	dead    bool
 	threads []*thread
+	side    *history
+	of      *installation // stays when the side loses its state
 
 	account    string // of its providers, or ""
 	identified bool   // the backend has named the account

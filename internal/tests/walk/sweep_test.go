@@ -39,6 +39,13 @@ var swept = map[string]struct {
 	"changed account, two releases": {setting: innocent["changed account, two releases"]},
 	"permanent Get":                 {setting: base(func(s *setting) { s.nature, s.leaders = denied, 2 })},
 	"in one process, over restarts": {setting: base(func(s *setting) { s.nature, s.stable, s.stale = inProcess, true, 0 })},
+
+	"rival":                            {setting: innocent["rival"]},
+	"rival, two leaders, all edits":    {setting: innocent["rival, two leaders, all edits"]},
+	"plain rival, permanent Get":       {setting: innocent["plain rival, permanent Get"]},
+	"lost state":                       {setting: innocent["lost state"]},
+	"lost state, rival, permanent Get": {setting: innocent["lost state, rival, permanent Get"]},
+
 	// The reconciler cannot prevent a create that takes effect after Settle.
 	"delays without a bound": {base(func(s *setting) { s.nature, s.leaders, s.late = rough, 2, 80 }),
 		map[string]bool{doubled: true, orphaned: true}},
@@ -81,34 +88,29 @@ func runSwept(t *testing.T, seed uint64, s setting, hasher *reconcile.Hasher, tr
 
 // walkSwept is one history with sweeps in it, and some in its quiet end.
 func walkSwept(seed uint64, s setting, hasher *reconcile.Hasher, trace func(string, ...any)) tally {
-	b := &sweepDriver{known: map[*proxy.Proxy]map[string]bool{}}
-	s.machine = b.machine
 	h := begin(seed, s, hasher)
-	h.trace = trace
-	b.history, b.all = h, slices.Clone(h.keys)
-	h.world.killed = b.kill
-	for range s.leaders {
-		h.procs = append(h.procs, h.boot(h.lifetime(), s.stale, s.skew))
+	var drivers []*sweepDriver
+	for _, side := range h.sides() {
+		b := &sweepDriver{history: side, all: slices.Clone(side.keys), known: map[*proxy.Proxy]map[string]bool{}}
+		side.machine, side.killed, side.collects = b.machine, b.kill, true
+		drivers = append(drivers, b)
 	}
-	for range s.steps {
-		h.step()
-	}
-	for _, p := range h.procs {
-		p.kill()
-	}
-	h.calm()
-	h.settle(500)
+	h.wander(trace)
 	final := []string{""}
 	if s.moves {
 		final = accounts
 	}
 	for range 3 { // lists lag, and what is deleted takes its time
 		for _, account := range final {
-			b.sweepOnce(account)
+			for _, b := range drivers {
+				b.sweepOnce(account)
+			}
 		}
 		h.settle(30)
 	}
-	h.verdict()
+	for _, side := range h.sides() {
+		side.verdict()
+	}
 	return h.tally
 }
 
@@ -133,7 +135,7 @@ func (b *sweepDriver) machine(h *history, c *cache, providers map[string]provide
 
 // sweepOnce sweeps in a process of its own, which does not die. An operator has looked at the plan.
 func (b *sweepDriver) sweepOnce(account string) {
-	p := &process{left: -1, account: account}
+	p := &process{left: -1, account: account, side: b.history, of: b.self}
 	p.spawn(b.rng, func(t *thread) func() { return func() { b.sweep(t, 100) } })
 	p.threads[0].pass()
 	p.kill()
@@ -144,7 +146,8 @@ func (b *sweepDriver) sweep(t *thread, allowed int) {
 	own := *t // so that its deletions are distinguished from those of the reconciler
 	for _, name := range []string{"a", "b"} {
 		d := &sweepRelay{sweepDriver: b, fake: &fake{b.world, &own, name}, calls: make(chan func()), over: make(chan struct{})}
-		s, err := gc.New(gc.Config{Fleet: fleetID, Providers: map[string]provider.Provider{name: d}, Live: d.live, MinAge: 1})
+		s, err := gc.New(gc.Config{Fleet: fleetID, Providers: map[string]provider.Provider{name: d}, Live: d.live, MinAge: 1,
+			Ownership: t.of.ownership})
 		if err != nil {
 			panic(err)
 		}

@@ -15,6 +15,7 @@ var (
 	rough     = nature{fault: 0.1, late: 3, lag: 3, fail: 0.1, crash: 0.1}
 	denied    = nature{fault: 0.1, late: 3, lag: 3, fail: 0.1, crash: 0.1, deny: 0.02}
 	barred    = nature{fault: 0.3, late: 3, lag: 3, fail: 0.1, crash: 0.1, bar: 0.4}
+	laggard   = nature{fault: 0.2, late: 1, lag: 6, fail: 0.3, crash: 0.3, bar: 0.1}
 	inProcess = nature{fault: 0.1, crash: 0.05, local: true}
 )
 
@@ -23,6 +24,14 @@ func base(change func(*setting)) setting {
 	s := setting{nature: calm, proxies: 1, leaders: 1, stale: 3, edits: "all", steps: 800, machine: real}
 	change(&s)
 	return s
+}
+
+// contested is base for installations that give their proxies the same UIDs, and often the same specs.
+func contested(change func(*setting)) setting {
+	return base(func(s *setting) {
+		s.nature, s.stable, s.edits, s.steps = rough, true, "type", 1600
+		change(s)
+	})
 }
 
 // innocent are the kinds of histories that the reconciler must pass without a flaw.
@@ -52,6 +61,13 @@ var innocent = map[string]setting{
 	"paced": base(func(s *setting) {
 		s.nature, s.proxies, s.paced, s.stable, s.stale, s.steps = nature{}, 10, true, true, 0, 1200
 	}),
+	"rival":                            contested(func(s *setting) { s.rival = "exclusive" }),
+	"rival, two leaders, all edits":    contested(func(s *setting) { s.rival, s.leaders, s.edits = "exclusive", 2, "all" }),
+	"rival, permanent Get":             contested(func(s *setting) { s.rival, s.nature = "exclusive", denied }),
+	"plain rival, permanent Get":       contested(func(s *setting) { s.rival, s.nature = "plain", denied }),
+	"rival, brief proxies":             contested(func(s *setting) { s.rival, s.brief, s.nature = "exclusive", true, laggard }),
+	"lost state":                       contested(func(s *setting) { s.loses, s.leaders, s.edits = true, 2, "place" }),
+	"lost state, rival, permanent Get": contested(func(s *setting) { s.loses, s.rival, s.nature = true, "exclusive", denied }),
 }
 
 // histories is the number of histories per kind. WALK raises it: make test-backends repeats the walks with more.

@@ -53,6 +53,7 @@ func (f *fake) keyOf(id string) string {
 type inst struct {
 	provider.Instance
 	prov             string
+	creator          *installation
 	built            string // the inputs that it was made from
 	ready, stop, end int    // when it runs, stops and is gone; 0: not yet decided
 	doomed           error  // the error with which the create fails
@@ -85,7 +86,7 @@ type world struct {
 	denied  int             // until this tick Get is forbidden
 	made    int             // instances
 	asked   int             // creates that were sent
-	killed  func(*thread, *inst)
+	owners  int             // exclusive installations
 }
 
 func newWorld(rng *rand.Rand, n nature) *world {
@@ -147,7 +148,7 @@ func (w *world) age(key string, i *inst) {
 }
 
 // make creates an instance unless its name is taken.
-func (w *world) make(prov, id string, r provider.Request, sent int) {
+func (w *world) make(by *installation, prov, id string, r provider.Request, sent int) {
 	key := prov + ":" + id
 	known := w.tokens[r.Token]
 	w.twice = w.twice || known
@@ -157,7 +158,7 @@ func (w *world) make(prov, id string, r provider.Request, sent int) {
 	w.tokens[r.Token] = r.Token != "" // the naive state machine sends none
 	w.seq++
 	w.made++
-	i := &inst{prov: prov, built: builtFrom(prov, r), ready: w.soon(), Instance: provider.Instance{ID: id,
+	i := &inst{prov: prov, creator: by, built: builtFrom(prov, r), ready: w.soon(), Instance: provider.Instance{ID: id,
 		Incarnation: fmt.Sprint("i", w.seq), Marks: r.Marks, State: provider.Provisioning}}
 	if at, ok := w.skipped[r.Marks.UID]; ok && sent <= at {
 		i.abandoned = true
@@ -293,11 +294,11 @@ func (f *fake) Create(ctx context.Context, r provider.Request) (got provider.Ins
 			return nil
 		}
 		sent := f.now
-		if f.delay(func() { f.make(f.name, id, r, sent) }) {
+		if f.delay(func() { f.make(f.t.of, f.name, id, r, sent) }) {
 			return &provider.Error{Op: "create", Class: provider.ErrTransient, Reason: "AnswerLost"}
 		}
 		before := f.made
-		if f.make(f.name, id, r, sent); f.made > before {
+		if f.make(f.t.of, f.name, id, r, sent); f.made > before {
 			got = f.insts[key].Instance
 			return nil
 		}
@@ -340,7 +341,7 @@ func (f *fake) Delete(ctx context.Context, r provider.Ref) error {
 			f.see(key, f.rng.IntN(f.lag+1)).inst == nil { // a delete may miss what cannot be seen yet
 			return
 		}
-		f.killed(&by, i)
+		by.side.deleted(&by, i)
 		i.State, i.end, i.doomed = provider.Terminating, f.soon(), nil
 		f.note(key, nil)
 	}
