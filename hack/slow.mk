@@ -32,7 +32,7 @@ slow-mutants:
 	MUTANTS=all CGO_ENABLED=0 $(SLOWTEST) -trimpath -run '^Test(Mutants|SweepMutants)$$' ./internal/tests/walk
 
 slow-pools:
-	CGO_ENABLED=0 $(SLOWTEST) -trimpath -run '^Test(Walk|PoolGrowsWhileAddressesBringPages|PoolGivesBackMembersThatBringNoPages|PoolStopsAtTheCommonLimit)$$' ./pool -walks 400 -sites 40
+	CGO_ENABLED=0 $(SLOWTEST) -trimpath -run '^Test(Walk|ExclusiveWalk|PoolGrowsWhileAddressesBringPages|PoolGivesBackMembersThatBringNoPages|PoolStopsAtTheCommonLimit)$$' ./pool -walks 400 -sites 40
 
 slow-leases:
 	$(call WALKTEST,20000) -run '^Test(Crowd|Linearizable|NewTargetsAndSelectors)$$' ./lease

@@ -34,13 +34,14 @@ const (
 func key(name string) proxy.Key { return proxy.Key{Namespace: "crawl", Name: name} }
 
 // world is a real fleet with the pool crawl/p, in virtual time. In every test it checks the limits of the pool, that no leased
-// member is deleted before the end of its drain, and that the budget refuses no successor of a working instance.
+// member is deleted before the end of its drain, that the budget refuses no successor of a working instance, and that no
+// instance of another world is deleted.
 type world struct {
 	*testing.T
+	*ground
 	records     *proxy.Memory
 	secrets     *storetest.Secrets
 	pools       *pool.Memory
-	backend     providertest.Memory
 	providers   []string // the names of backend
 	leaseFile   string
 	leases      *lease.Memory
@@ -50,19 +51,32 @@ type world struct {
 	spec        pool.Spec
 	boot        time.Duration
 	delays      provider.Delays
-	otherPlaces int // maxInstances of further pools
+	otherPlaces int    // maxInstances of further pools
+	owner       string // of an exclusive fleet, which also has an inventory
+	adopted     []*world
+	alone       bool // no other world creates instances any more, so MaxInstances bounds the foreign ones too
 
-	mu sync.Mutex
+	// ground.mu guards the rest.
 	troubles
-	instances        map[string]provider.Request // by incarnation
 	created, deleted []time.Time
-	addresses        map[string]string // by incarnation
-	released         []string          // addresses
+	takenBack        int // creates that were answered with the instance of another world
 	puts             int
 	doomed           map[string]bool // UIDs whose accepted create has failed
-	died             map[string]bool // incarnations
 	replaced         map[string]bool // the UIDs whose working instance was deleted for a successor
 	held             map[string]lease.Lease
+}
+
+// ground is the backend, which several worlds with the same fleet ID may share.
+type ground struct {
+	backend providertest.Memory
+	owners  int
+
+	mu              sync.Mutex
+	instances       map[string]provider.Request // by incarnation
+	creators        map[string]*world           // by incarnation
+	addresses       map[string]string           // by incarnation
+	released        []string                    // addresses
+	died, preempted map[string]bool             // incarnations
 }
 
 type troubles struct {
@@ -90,12 +104,8 @@ func fixed(replicas, maxInstances int32) pool.Spec {
 // run calls test when the pool has had two minutes to start.
 func run(t *testing.T, spec pool.Spec, test func(*world), before ...func(*world)) {
 	synctest.Test(t, func(t *testing.T) {
-		secrets := storetest.NewSecrets()
-		w := &world{T: t, secrets: secrets, records: proxy.NewMemory(proxy.MemoryConfig{Fleet: "test", Secrets: secrets}),
-			pools: pool.NewMemory(nil), spec: spec, boot: boot, delays: provider.Delays{Call: 10 * time.Second},
-			providers: []string{"lab"}, replaced: map[string]bool{}, doomed: map[string]bool{}, died: map[string]bool{},
-			instances: map[string]provider.Request{}, addresses: map[string]string{}, held: map[string]lease.Lease{}}
-		w.password("first")
+		w := newWorld(t, spec, &ground{instances: map[string]provider.Request{}, creators: map[string]*world{},
+			addresses: map[string]string{}, died: map[string]bool{}, preempted: map[string]bool{}})
 		for _, prepare := range before {
 			prepare(w)
 		}
@@ -105,6 +115,16 @@ func run(t *testing.T, spec pool.Spec, test func(*world), before ...func(*world)
 		w.wait(2 * time.Minute)
 		test(w)
 	})
+}
+
+// newWorld returns a world with an empty state, and without a leader.
+func newWorld(t *testing.T, spec pool.Spec, g *ground) *world {
+	secrets := storetest.NewSecrets()
+	w := &world{T: t, ground: g, secrets: secrets, records: proxy.NewMemory(proxy.MemoryConfig{Fleet: "test", Secrets: secrets}),
+		pools: pool.NewMemory(nil), spec: spec, boot: boot, delays: provider.Delays{Call: 10 * time.Second},
+		providers: []string{"lab"}, replaced: map[string]bool{}, doomed: map[string]bool{}, held: map[string]lease.Lease{}}
+	w.password("first")
+	return w
 }
 
 func must[T any](v T, err error) T {
@@ -126,6 +146,11 @@ func (w *world) lead() {
 	for _, name := range w.providers {
 		cfg.Providers[name] = cloud{w.backend.Open("test"), w}
 	}
+	var listed pool.Inventory
+	if w.owner != "" {
+		v := &inventory{cloud: cloud{w.backend.Open("test"), w}, hasher: fleet.NewHasher("test"), known: map[string]pool.Instance{}}
+		listed, cfg.Providers["lab"], cfg.Ownership = v, v, w.ownership
+	}
 	closeLog := func() error { return nil }
 	if w.leaseFile != "" {
 		log := must(boltlog.Open(boltlog.Config{Path: w.leaseFile}))
@@ -134,7 +159,7 @@ func (w *world) lead() {
 	f := must(fleet.New(cfg))
 	w.leases, w.served = f.Leases(), f.Served
 	w.pause = f.Pause
-	c = must(pool.New(pool.Config{Pools: pools{w.pools, w}, Members: members{w.records, w}, Leases: w.leases, Unreachable: f.Unreachable, Ready: func(ctx context.Context) error {
+	c = must(pool.New(pool.Config{Pools: pools{w.pools, w}, Members: members{w.records, w}, Leases: w.leases, Inventory: listed, Unreachable: f.Unreachable, Ready: func(ctx context.Context) error {
 		if w.trouble().notRestored {
 			return lease.ErrNotReady
 		}
@@ -186,7 +211,7 @@ func (w *world) probe(_ context.Context, t health.Target) health.Result {
 	switch {
 	case t.Key == key(w.dead).String(), strings.HasPrefix(t.URL, badURL):
 		return health.Result{Party: health.PartyDial}
-	case w.died[t.Incarnation], slices.Contains(w.cutOff, w.instances[t.Incarnation].Placement.Zone):
+	case w.died[t.Incarnation], w.preempted[t.Incarnation], slices.Contains(w.cutOff, w.instances[t.Incarnation].Placement.Zone):
 		return health.Result{Party: health.PartyTimeout, Message: "timeout while connecting to the proxy"}
 	case w.urlFails != "" && strings.HasPrefix(t.Key, key(w.urlFails).String()):
 		return health.Result{Party: health.PartyTimeout, Message: "timeout while waiting for the proxy's answer to CONNECT"}
@@ -351,12 +376,19 @@ func (c cloud) Create(ctx context.Context, r provider.Request) (provider.Instanc
 			w.addresses[in.Incarnation] = w.released[last]
 			w.released = w.released[:last]
 		}
-		if len(w.instances) > int(spec.MaxInstances)+w.otherPlaces {
-			w.Errorf("there are %d instances", len(w.instances))
+		w.creators[in.Incarnation] = w
+		if n := len(w.own()); n > int(spec.MaxInstances)+w.otherPlaces {
+			w.Errorf("there are %d instances", n)
+		}
+		if w.alone && w.running() > int(spec.MaxInstances) {
+			w.Errorf("%d instances run, with the foreign ones", w.running())
 		}
 		if i := len(w.created) - 1 - int(spec.CreatesPerHour); i >= 0 && time.Since(w.created[i]) < time.Hour {
 			w.Errorf("%d creates within %v", spec.CreatesPerHour+1, time.Since(w.created[i]))
 		}
+	}
+	if err == nil && w.creators[in.Incarnation] != w {
+		w.takenBack++
 	}
 	if slices.Contains(w.losesAnswers, r.Placement.Zone) {
 		w.down = w.losesAnswers
@@ -380,6 +412,8 @@ func (c cloud) Get(ctx context.Context, ref provider.Ref) (provider.Instance, er
 func (c cloud) shown(in provider.Instance, err error) (provider.Instance, error) {
 	switch {
 	case err != nil:
+	case c.w.preempted[in.Incarnation]:
+		in.State = provider.Stopped
 	case time.Since(in.Created) < c.w.boot, c.w.instances[in.Incarnation].Placement.Image == badImage:
 		in.State = provider.Provisioning
 	case c.w.diesAtBoot:
@@ -400,6 +434,9 @@ func (c cloud) Delete(ctx context.Context, ref provider.Ref) error {
 	})
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if by := w.creators[ref.Incarnation]; by != nil && by != w && !slices.Contains(w.adopted, by) {
+		w.Errorf("owner %s deletes %s of owner %s", w.owner, ref.Incarnation, by.owner)
+	}
 	if w.ignoresDeletes {
 		return nil
 	}
