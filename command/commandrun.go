@@ -171,7 +171,7 @@ func (c *commandRun) runFleet(ctx context.Context) error {
 
 func (c *commandRun) awaitProxies(ctx context.Context) error {
 	s := c.service
-	f := startup.Fleet{Started: c.started, Records: s.Store(), Leases: s.Fleet().Leases(), Sources: c.sources, Statuses: s.ProxySources, Pools: c.pools}
+	f := startup.Fleet{Started: c.started, Records: s.Store(), Leases: s.Fleet().Leases(), Sources: c.sources, Statuses: s.ProxySources, Pools: s.Pools().List}
 	census, err := startup.Wait(ctx, f.Census, func(now startup.Census) { c.say("waiting for proxies: %s", now.Progress()) })
 	switch {
 	case ctx.Err() != nil:

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -105,7 +106,8 @@ func (c *Controller) passAll(ctx context.Context) {
 		return // a store logs its own outage
 	}
 	elastic := elasticPools(pools, c.states)
-	c.cfg.Leases.Expect(elastic.attributes, elastic.starting)
+	coming := awaitingMembers(pools)
+	c.cfg.Leases.Expect(slices.Concat(elastic.attributes, coming), slices.Concat(elastic.starting, coming))
 	c.cfg.Leases.SetStalls(stalls(pools, time.Now()))
 	if len(pools) > 0 && c.cfg.Ready != nil && c.cfg.Ready(ctx) != nil {
 		return

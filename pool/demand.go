@@ -30,6 +30,16 @@ func elasticPools(pools []*Pool, states map[proxy.Key]*state) (e elastic) {
 	return e
 }
 
+// awaitingMembers returns the attributes of the pools that are about to add their first members, for which requests should wait.
+func awaitingMembers(pools []*Pool) (attributes []map[string]string) {
+	for _, p := range pools {
+		if s := p.Status; s.Replicas == 0 && s.Desired > 0 && !p.Spec.Paused && s.Condition(Limited).Status != proxy.True {
+			attributes = append(attributes, p.Spec.memberSpec(p.Name, "").Attributes)
+		}
+	}
+	return attributes
+}
+
 // requests are those that a pool could serve with more members.
 type requests struct {
 	capacity []lease.Demand

@@ -34,11 +34,7 @@ func (s *Service) census(ctx context.Context) (startup.Census, error) {
 	case s.fleet.Ready(ctx) != nil:
 		return startup.Census{Reading: true}, nil //nolint:nilerr // the records are not read yet
 	}
-	pools, err := s.listPools(ctx)
-	if err != nil {
-		return startup.Census{}, err
-	}
-	f := startup.Fleet{Started: s.started, Records: s.cfg.Store, Leases: s.fleet.Leases(), Statuses: s.ProxySources, Pools: len(pools) > 0}
+	f := startup.Fleet{Started: s.started, Records: s.cfg.Store, Leases: s.fleet.Leases(), Statuses: s.ProxySources, Pools: s.listPools}
 	if s.sourceStore != nil {
 		sources, err := s.sourceStore.List(ctx)
 		if err != nil {

@@ -11,6 +11,8 @@ import (
 	"github.com/proxyfleet/fleet/internal/text/causes"
 	"github.com/proxyfleet/fleet/internal/text/label"
 	"github.com/proxyfleet/fleet/listsource"
+	"github.com/proxyfleet/fleet/pool"
+	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -18,6 +20,8 @@ const (
 	maxReasons = 5
 	// staleVerdict is how long a failure that an earlier process has stored does not count. The next probe is due by then.
 	staleVerdict = time.Minute
+	// nameGrace is the time in which an adoption or a pool may free a proxy from the foreign instance that has its name.
+	nameGrace = 15 * time.Second
 )
 
 // Census counts the proxies of a fleet by what is known of them.
@@ -27,6 +31,7 @@ type Census struct {
 	// Reading reports whether a source will add proxies, and Pools whether a pool may.
 	Reading, Pools bool
 
+	growing bool // a pool is about to add members
 	failed  int
 	reasons causes.Tally
 	sources []string // the problems of lists
@@ -55,7 +60,8 @@ func problem(p *proxy.Proxy, started time.Time) (message string, final bool) {
 		return "", false
 	}
 	if c.Type != proxy.Healthy {
-		return c.Reason + ": " + c.Message, true
+		recent := min(time.Since(started), time.Since(c.LastTransitionTime.Std())) < nameGrace
+		return c.Reason + ": " + c.Message, !recent || causes.Of(c.Message) != provider.NameTaken
 	}
 	return c.Message, !stale(p, started) && (p.Spec.Mode == proxy.External || c.Status == proxy.False && !mayBoot(causes.Of(c.Message)))
 }
@@ -81,12 +87,22 @@ func (c *Census) AddSource(name string, s listsource.Status) {
 	}
 }
 
+// addPool counts a pool, which looks for existing instances before it adds members.
+func (c *Census) addPool(p *pool.Pool) {
+	s := p.Status
+	c.Pools = true
+	c.growing = c.growing || s.Replicas < s.Desired && !p.Spec.Paused && s.Condition(pool.Limited).Status != proxy.True
+}
+
 func (c Census) pending() int { return max(0, c.Total-c.Healthy-c.failed) }
 
 // String describes the census in one line.
 func (c Census) String() string {
 	if c.Total == 0 && c.Reading {
 		return "reading the list"
+	}
+	if c.Total == 0 && c.growing {
+		return "looking for existing instances"
 	}
 	text := fmt.Sprintf("%d of %d healthy", c.Healthy, c.Total)
 	if n := c.pending(); n > 0 {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/listsource"
+	"github.com/proxyfleet/fleet/pool"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -17,14 +18,20 @@ type Fleet struct {
 	// Sources are the declared sources of lists. Statuses has those that the fleet has begun to read.
 	Sources  []proxy.Key
 	Statuses func() map[proxy.Key]listsource.Status
-	// Pools reports whether a pool is declared.
-	Pools bool
+	Pools    func(context.Context) ([]*pool.Pool, error)
 }
 
 // Census counts the proxies.
 func (f Fleet) Census(ctx context.Context) (Census, error) {
 	available := f.Leases.Availability()
-	census := Census{Pools: f.Pools, Healthy: available.Healthy}
+	census := Census{Healthy: available.Healthy}
+	pools, err := f.Pools(ctx)
+	if err != nil {
+		return census, err
+	}
+	for _, p := range pools {
+		census.addPool(p)
+	}
 	statuses := f.Statuses() // before the records, so that those of a list that was read are there
 	for _, k := range f.Sources {
 		census.AddSource(k.Name, statuses[k])

@@ -75,7 +75,7 @@ func (c Census) failure(headline string) error {
 func (c Census) suffices(sinceHealthy, waited time.Duration) bool {
 	switch {
 	case c.Healthy == 0:
-		return c.Total == 0 && c.Pools && waited >= longGrace // a pool of size 0 grows with the first request
+		return c.Total == 0 && c.Pools && !c.growing && waited >= longGrace // a pool of size 0 grows with the first request
 	case c.pending() == 0:
 		return !c.Reading || sinceHealthy >= longGrace
 	case c.Healthy >= c.pending():
@@ -85,5 +85,5 @@ func (c Census) suffices(sinceHealthy, waited time.Duration) bool {
 }
 
 func (c Census) hopeless() bool {
-	return c.Healthy == 0 && c.pending() == 0 && !c.Reading && (c.Total > 0 || !c.Pools)
+	return c.Healthy == 0 && c.pending() == 0 && !c.Reading && !c.growing && (c.Total > 0 || !c.Pools)
 }
