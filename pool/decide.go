@@ -11,6 +11,7 @@ import (
 type decision struct {
 	status                Status
 	create                []placement
+	takenBack             map[string]bool // the names in create that have an instance
 	update, drain, delete []*member
 	remove                bool // the pool itself
 }
@@ -28,17 +29,16 @@ type plan struct {
 	decision
 	kept, due, parked, dead, stranded, leaving []*member
 
-	zones     zones
-	budget    int // the creates that are left, after those that members still need
-	limit     note
-	takenBack map[string]bool // the names in create that have an instance
+	zones  zones
+	budget int // the creates that are left, after those that members still need
+	limit  note
 
 	unrepaired note // a limit that those on growth take precedence over
 }
 
 // decide returns the next step for a pool. It is pure.
 func decide(f *facts) decision {
-	p := &plan{facts: f, decision: decision{status: f.pool.Status.Clone()}, takenBack: map[string]bool{}}
+	p := &plan{facts: f, decision: decision{status: f.pool.Status.Clone(), takenBack: map[string]bool{}}}
 	p.prove()
 	p.dropReservations()
 	p.classify()
@@ -83,8 +83,8 @@ func (p *plan) classify() {
 			continue
 		case !p.fits(m, withCheck):
 			m.due = causeTemplate
-		case m.nameTaken() && (m.listed.Stopped || !p.mayBeCopy()):
-			m.due = causeOwner
+		case p.faultOfExisting(m) != "":
+			m.due = p.faultOfExisting(m)
 		case m.expired(p.now) && !onTrial: // a template that never gets Ready costs one machine
 			m.due = causeAge
 		}
@@ -158,7 +158,7 @@ func (p *plan) missing() int {
 // wanted returns how many members to add. A template gets one member until that is Ready.
 func (p *plan) wanted() int {
 	if p.onTrial() {
-		return min(p.missing(), 1-count(p.active(), (*member).current)-p.expected())
+		return min(p.missing(), 1-count(p.active(), (*member).triesTemplate)-p.expected())
 	}
 	return p.missing()
 }

@@ -79,7 +79,9 @@
 // # Existing instances
 //
 // With an [Inventory], a pool takes back an instance that has no record, has the name of a member and matches the template, in place
-// of one that it would create. Garbage collection deletes the others. A foreign instance is used likewise, but never deleted:
+// of one that it would create. It is replaced if it accepts no connections for two minutes. Garbage collection deletes the others.
+//
+// A foreign instance is used likewise, but never deleted:
 //
 //   - If it stops, lacks an edit or is due, its member leaves, and successors skip its name. Until a restart, the pool does not take
 //     back one that was drained, banned, unreachable or too old.

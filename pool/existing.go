@@ -2,12 +2,37 @@ package pool
 
 import (
 	"slices"
+	"time"
 
 	"github.com/proxyfleet/fleet/internal/mark"
 	"github.com/proxyfleet/fleet/internal/text/message"
 )
 
 // This file has the decisions about instances that the pool has not created. A new member gets the instance that has its name.
+
+const (
+	// takenBackAnnotation marks a member that was added for an existing instance.
+	takenBackAnnotation = "crawl.example.com/taken-back"
+	// takenBackGrace is how long such an instance may accept no connections, in case it is still booting.
+	takenBackGrace = 2 * time.Minute
+)
+
+// faultOfExisting returns why a member cannot keep an instance that the pool has not created, or "". One that was dead when it was
+// taken back has never been Ready, so no repair would replace it.
+func (p *plan) faultOfExisting(m *member) (cause string) {
+	switch {
+	case m.nameTaken() && (m.listed.Stopped || !p.mayBeCopy()):
+		return causeOwner
+	case m.Annotations[takenBackAnnotation] != "" && m.starting() && m.unreachable.after(time.Time{}) >= min(takenBackGrace, p.repairAfter):
+		return causeUnreachable
+	}
+	return ""
+}
+
+// triesTemplate reports whether the member can show that the template works.
+func (m *member) triesTemplate() bool {
+	return m.current() && (m.due != causeUnreachable || m.started())
+}
 
 // takeBack adds members for existing instances, in place of those that the pool would create. They cost nothing, so a template on
 // trial gets all of them.
