@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -72,8 +73,10 @@ func newDown(types map[string]ProviderType) *cobra.Command {
 		if err := service.Down(ctx, c, service.DownOptions{Confirm: confirm, Progress: report.progress, Timeout: timeout}); err != nil {
 			return cli.Interrupted(ctx, err)
 		}
-		if err := d.checkFormerID(ctx, configuration(set).FleetID); err != nil {
-			return err
+		if declared := configuration(set); outlives(declared, types) {
+			if err := d.checkFormerID(ctx, declared.FleetID, cmd.ErrOrStderr()); err != nil {
+				return err
+			}
 		}
 		fmt.Fprintln(report.out, "No instance is left.")
 		return nil
@@ -81,17 +84,19 @@ func newDown(types map[string]ProviderType) *cobra.Command {
 	return cmd
 }
 
-// checkFormerID returns an error if --state bypasses the default state file of the manifests, and that has instances under another
-// fleetID. No provider lists those after an edit of the ID.
-func (d *documents) checkFormerID(ctx context.Context, declared string) (err error) {
-	path := (&documents{files: d.files}).statePath()
-	if path == d.statePath() || declared == "" {
+// checkFormerID is for a teardown that has found no instance left. Without a state file, that may be due to an edit of the fleetID,
+// because providers list only the declared one. It returns an error if the default state file of the manifests shows that.
+func (d *documents) checkFormerID(ctx context.Context, declared string, stderr io.Writer) (err error) {
+	if _, missing := os.Stat(d.statePath()); missing == nil {
 		return nil
 	}
+	cli.PrintError(stderr, fmt.Errorf("warning: the state file %s does not exist, so only the fleetID %q was searched; instances of an earlier ID need that ID",
+		d.statePath(), declared))
+	path := (&documents{files: d.files}).statePath()
 	_ = stateCheck{path: path}.read(ctx, func(state *bolt.Store) error { // a file that cannot be read is not the one that was asked for
 		if former := state.Fleet(); former != declared && recordsInstances(ctx, state) {
-			err = fmt.Errorf("no instance has the fleetID %q, but the state file %s records instances of the fleetID %q, which may keep running: "+
-				"declare that ID again, and run down without --state", declared, path, former)
+			err = fmt.Errorf("the state file %s records instances of the fleetID %q, which may keep running: "+
+				"if you mean those, declare that ID again, and run down without --state", path, former)
 		}
 		return nil
 	})

@@ -53,6 +53,7 @@ type remaining struct {
 	known     int
 	uncertain int   // their create or their deletion is not confirmed
 	unmanaged int   // they have no record, or another owner
+	orphans   int   // those of them that are marked with an owner of this fleet
 	unlisted  error // why there may be more
 }
 
@@ -67,7 +68,7 @@ func (s *standalone) remaining() (r remaining) {
 	for _, in := range last.instances {
 		counted[in.Marks.UID] = append(counted[in.Marks.UID], in.ID)
 		if !ends[in.Provider] && in.State != provider.Terminating {
-			r.unmanaged++
+			r.addUnmanaged(in)
 		}
 	}
 	all, _ := proxy.View(context.Background(), s.service.Store())
@@ -83,11 +84,18 @@ func (s *standalone) remaining() (r remaining) {
 	return r
 }
 
-func (r remaining) own() int   { return r.known + r.uncertain }
-func (r remaining) total() int { return r.own() + r.unmanaged }
+func (r *remaining) addUnmanaged(in service.UnmanagedInstance) {
+	r.unmanaged++
+	if !in.Foreign && in.Marks.Owner() != "" {
+		r.orphans++
+	}
+}
+
+func (r *remaining) own() int   { return r.known + r.uncertain }
+func (r *remaining) total() int { return r.own() + r.unmanaged }
 
 // sentence says how many instances keep running, and which command deletes them.
-func (r remaining) sentence(command string) string {
+func (r *remaining) sentence(command string) string {
 	subject, object := fmt.Sprintf("%d instances keep", r.total()), "them"
 	switch {
 	case r.total() == 1 && r.uncertain == 0:
@@ -102,13 +110,17 @@ func (r remaining) sentence(command string) string {
 	case r.unmanaged == 0:
 		return text + fmt.Sprintf("to delete %s: %s", object, command)
 	case r.own() == 0:
-		return text + fmt.Sprintf("this state file does not manage %s: %s", object, unmanagedRemedy(command))
+		return text + fmt.Sprintf("this state file does not manage %s: %s", object, r.remedy(command))
 	}
 	return text + fmt.Sprintf("to delete the %d of this state file: %s\nthis state file does not manage the other %d: %s",
-		r.own(), command, r.unmanaged, unmanagedRemedy(command))
+		r.own(), command, r.unmanaged, r.remedy(command))
 }
 
-func unmanagedRemedy(command string) string {
+// remedy returns the advice for the unmanaged instances.
+func (r *remaining) remedy(command string) string {
+	if r.orphans == r.unmanaged {
+		return "they are orphans of this fleet, for the command gc while it runs; or delete all with: " + command + " --adopt"
+	}
 	return "if another fleet uses this fleetID, choose another fleetID; if the other state is gone for good, delete all with: " + command + " --adopt"
 }
 
@@ -119,7 +131,7 @@ func (s *standalone) logRemaining() {
 		details = append(details, "deleteWith", command)
 	}
 	if r.unmanaged > 0 {
-		details = append(details, "unmanaged", r.unmanaged, "remedy", unmanagedRemedy(command))
+		details = append(details, "unmanaged", r.unmanaged, "remedy", r.remedy(command))
 	}
 	if r.total() > 0 {
 		s.log.Warn("instances keep running, and may incur charges", details...)

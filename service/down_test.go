@@ -26,6 +26,7 @@ type lab struct {
 	silent      atomic.Value // the ID for which Get and Delete do not answer
 	hides       atomic.Bool  // Get finds nothing
 	stopping    atomic.Bool  // List shows all as Terminating
+	listTime    atomic.Int64
 	listHangs   atomic.Bool
 	failCreates atomic.Bool
 	loseAnswers atomic.Bool // of Create and Get
@@ -60,6 +61,7 @@ func (l *lab) Delete(ctx context.Context, ref provider.Ref) error {
 }
 
 func (l *lab) List(ctx context.Context) ([]provider.Instance, error) {
+	time.Sleep(time.Duration(l.listTime.Load()))
 	if l.listHangs.Load() {
 		<-ctx.Done()
 	}

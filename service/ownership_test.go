@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/lease/handover"
 	"github.com/proxyfleet/fleet/manifest"
 	"github.com/proxyfleet/fleet/pool"
@@ -138,7 +139,8 @@ func TestPoolFindsItsInstancesAgain(t *testing.T) {
 func TestPoolGrowsWithoutAList(t *testing.T) {
 	inLab(t, func(l *lab) {
 		l.listHangs.Store(true)
-		s := l.start(l.exclusive())
+		s := l.job(l.exclusive(), true)
+		l.wait(time.Minute)
 		l.poolIs(s, 4, "WithinLimits")
 		ctx, cancel := context.WithTimeout(l.t.Context(), 5*time.Second)
 		defer cancel()
@@ -146,6 +148,54 @@ func TestPoolGrowsWithoutAList(t *testing.T) {
 			t.Error("a silent provider passes for one without further instances")
 		}
 	})
+}
+
+// job starts a service as a run with a command does, and wants a proxy or an error.
+func (l *lab) job(c service.Config, works bool) *service.Service {
+	l.t.Helper()
+	s, err := service.Start(l.t.Context(), c)
+	l.check(err)
+	l.t.Cleanup(func() { l.check(s.Close()) })
+	err = s.WaitForProxies(l.t.Context())
+	if healthy := s.Fleet().Leases().Availability().Healthy; (err == nil) != works || works && healthy == 0 {
+		l.t.Errorf("the job begins with %d healthy proxies and %v", healthy, err)
+	}
+	return s
+}
+
+func TestJobRunsOnceItAdopts(t *testing.T) {
+	inLab(t, func(l *lab) {
+		l.run(l.exclusive())
+		c := l.exclusive("lab}", "lab, port: 8080}")
+		l.check(l.job(c, false).Close())
+		c.Adopt = true
+		l.listTime.Store(int64(3 * time.Second))
+		l.job(c, true)
+	})
+}
+
+func TestPoolReplacesDeadInstancesThatItTakesBack(t *testing.T) {
+	for name, test := range map[string]struct{ dead, ready, instances, kept int }{
+		"one": {1, 4, 4, 3}, "all": {4, 4, 4, 0}, "the network is down": {99, 0, 5, 4},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inLab(t, func(l *lab) {
+				l.run(l.install("p"))
+				c, old := l.install("p"), l.has(4)
+				c.Health.Prober = health.ProberFunc(func(_ context.Context, target health.Target) health.Result {
+					i := slices.IndexFunc(old, func(in provider.Instance) bool { return in.Incarnation == target.Incarnation })
+					if test.dead > len(old) || 0 <= i && i < test.dead {
+						return health.Result{Party: health.PartyDial}
+					}
+					return health.Result{OK: true}
+				})
+				s := l.start(c)
+				l.wait(10 * time.Minute)
+				l.poolIs(s, test.ready, "WithinLimits")
+				l.keeps(old[4-test.kept:], test.instances)
+			})
+		})
+	}
 }
 
 func TestAdoptionTakesWhatExistsAtTheStart(t *testing.T) {
@@ -340,6 +390,7 @@ func TestDownDoesNotWaitForAnUnknownProvider(t *testing.T) {
 		if took := time.Since(began); took > time.Second {
 			t.Errorf("it took %v", took)
 		}
+		l.has(4)
 		c.Providers[0].Name = "lab"
 		l.down(c)
 		l.has(0)

@@ -64,7 +64,7 @@ func (b *backend) listFirst(ctx context.Context) {
 			return
 		case attempt == 2:
 			b.endWait()
-			b.cfg.Logger.WarnContext(ctx, "existing instances are neither found nor adopted yet; it is tried again", "err", err)
+			b.cfg.Logger.WarnContext(ctx, "the search for existing instances has failed; it is tried again", "adoptionWaits", b.adopting.Load(), "err", err)
 		}
 		pause.For(ctx, delay)
 		delay = min(2*delay, b.within(longInterval))

@@ -2,6 +2,8 @@ package teardown
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -17,11 +19,15 @@ import (
 type adoption struct {
 	foreign []provider.Instance
 	orphans orphans
+	err     error // of the providers that could not be listed
 }
 
-// survey finds the instances to adopt. The last search reports a provider that cannot be listed.
+// survey finds the instances to adopt.
 func (t *Teardown) survey(ctx context.Context, records []*proxy.Proxy, a *adoption) {
 	for _, l := range t.listAll(ctx) {
+		if l.err != nil {
+			a.err = errors.Join(a.err, fmt.Errorf("nothing was adopted at provider %q, because its first list failed: %w", l.provider, l.err))
+		}
 		held := newRecorded(t.Fleet.Providers[l.provider], records)
 		for _, in := range l.instances {
 			if in.Marks.UID == "" || in.Incarnation == "" { // a deletion could hit another instance

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/proxyfleet/fleet/provider"
@@ -54,7 +55,7 @@ func (t *Teardown) leftovers(ctx context.Context, records []*proxy.Proxy) error 
 				foreign = append(foreign, line)
 			case !p.holds(in.Marks.UID, in): // also if it is Terminating, because it may only be stopping
 				unrecorded = append(unrecorded, line)
-			case in.State != provider.Terminating:
+			case in.State != provider.Terminating && slices.ContainsFunc(p.records[in.Marks.UID], t.deletable):
 				if err := p.Delete(ctx, refOf(in)); err != nil {
 					errs = append(errs, fmt.Errorf("provider %q still lists %s: %w", l.provider, in.ID, err))
 				}
@@ -64,7 +65,7 @@ func (t *Teardown) leftovers(ctx context.Context, records []*proxy.Proxy) error 
 	const remedy = "if they are yours, run down with the state file that records them, or with --adopt if that is gone for good; otherwise choose another fleetID"
 	running := fmt.Sprintf("these instances have the fleetID %q, and keep running, because they", t.Fleet.Fleet)
 	return errors.Join(errors.Join(errs...),
-		report(running+" have another owner than "+t.Records, foreign, remedy),
+		report(running+" have another owner", foreign, remedy),
 		report(running+" are not in "+t.Records, unrecorded, remedy))
 }
 

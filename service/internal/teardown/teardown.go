@@ -90,7 +90,10 @@ func (t *Teardown) Run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	return errors.Join(t.undeleted(left), t.leftovers(ctx, doomed))
+	if err := errors.Join(t.undeleted(left), t.leftovers(ctx, doomed)); err != nil {
+		return errors.Join(a.err, err)
+	}
+	return nil
 }
 
 // begin asks for the confirmation, and then stores the adoption and the deletions.
@@ -202,7 +205,7 @@ func (t *Teardown) await(ctx context.Context, o *orphans) ([]*proxy.Proxy, error
 			return left, nil
 		}
 		if !pause.For(ctx, time.Second) {
-			return nil, fmt.Errorf("interrupted, so instances may keep running; run down again: %w", ctx.Err())
+			return nil, fmt.Errorf("interrupted, so instances may keep running; run down again with the same flags: %w", ctx.Err())
 		}
 	}
 }
