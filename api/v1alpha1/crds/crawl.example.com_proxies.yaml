@@ -546,8 +546,8 @@ spec:
                     minimum: 0
                     type: integer
                   hash:
-                    description: Hash is of the inputs of the last attempt. The next
-                      five outlive the instance.
+                    description: Hash is of the inputs of the last attempt, and may
+                      name the owner of the instance. The next five outlive the instance.
                     type: string
                   host:
                     description: Host and Port are where its proxy listens.
