@@ -93,7 +93,7 @@ func (v *Visit) joinPages(confirmed []Refusal, now time.Time) {
 
 // beginTrial takes the refusal of an asset.
 func (v *Visit) beginTrial(now time.Time) {
-	if pages := v.pagesToJoin(now); pages != nil && pages.confirmed == 0 && !pages.assets.paced {
+	if pages := v.pagesToJoin(now); pages != nil && pages.slowdown.state == noLimit && !pages.assets.paced {
 		pages.assets = joinedAssets{hosts: pages.assets.hosts, trial: v.host}
 	}
 }

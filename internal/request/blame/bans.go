@@ -3,6 +3,7 @@ package blame
 import (
 	"math/bits"
 	"slices"
+	"time"
 
 	"github.com/proxyfleet/fleet/internal/decision"
 	"github.com/proxyfleet/fleet/internal/request/classify"
@@ -10,6 +11,9 @@ import (
 
 // calmAttempts between two holds show that the second has a cause of its own.
 const calmAttempts = 256
+
+// lastingAfter is for how long an address must be refused, while others are served, to seem banned.
+const lastingAfter = 12 * time.Second
 
 // banVerdict records whether a site bans single addresses. Each new piece of evidence selects the first row that holds:
 //
@@ -128,7 +132,7 @@ func (b *bans) noteRefusal(r *refusal, served int) {
 	othersServed := len(own) > 0 && own[0].number[ofSite] < served
 	switch {
 	// An address that has only met private URLs does not count. TestBannedProxiesBesidePrivateURLs of internal/tests/yield fails without that.
-	case othersServed && r.at.Sub(own[0].at) >= minPause && slices.ContainsFunc(own, (*refusal).isCleared):
+	case othersServed && r.at.Sub(own[0].at) >= lastingAfter && slices.ContainsFunc(own, (*refusal).isCleared):
 		r.run = lastingRun
 		b.lasting++
 		b.lastingKind = r.Kind

@@ -10,6 +10,9 @@ import (
 // believedAfter is how many 429s of one URL earn it a pause. With the default retries, the last of them would lose the page.
 const believedAfter = 4
 
+// limitWait is the length of that pause. It outlasts a window of 10 seconds.
+const limitWait = 12 * time.Second
+
 // belief gives the pages that get only 429s a pause, before their URLs are blamed. All addresses may reach a slow limit together, and a canary
 // request may miss a limit on one route. It is no hold: the requests for other URLs go on. The tests of slowlimit_test.go in
 // internal/tests/yield fail without it.
@@ -41,7 +44,7 @@ func (s *site) setBelief(to beliefState, why decision.Reason, now time.Time) {
 	case believing:
 		s.belief = belief{}
 	case awaiting:
-		s.belief = belief{until: now.Add(minPause), next: now.Add(minPause), since: s.attempts, state: awaiting}
+		s.belief = belief{until: now.Add(limitWait), next: now.Add(limitWait), since: s.attempts, state: awaiting}
 	case refuted:
 		s.belief.state = refuted
 	}
@@ -106,7 +109,7 @@ func (s *site) pauseLeft(url digest, now time.Time) time.Duration {
 // many other URLs that waiting only keeps workers from more.
 func (s *site) needsNoPause() bool {
 	const pages = maxPages / 4
-	return s.confirmedAt.After(s.belief.until.Add(-minPause)) || (len(s.pages) >= pages && s.pages[len(s.pages)-pages].number > s.belief.since)
+	return s.slowdown.confirmedAt.After(s.belief.until.Add(-limitWait)) || (len(s.pages) >= pages && s.pages[len(s.pages)-pages].number > s.belief.since)
 }
 
 // refutes reports whether a refusal is the first to show that the pause has not helped.
@@ -114,7 +117,7 @@ func (s *site) refutes(r *refusal, now time.Time) bool {
 	b := &s.belief
 	first := b.state == awaiting && r.isBelievable() && !now.Before(b.until) && s.hasWaited(r.url)
 	if first {
-		s.setBelief(refuted, decision.Because("a URL got 429 again after waiting for %v", minPause), now)
+		s.setBelief(refuted, decision.Because("a URL got 429 again after waiting for %v", limitWait), now)
 	}
 	return first
 }

@@ -8,7 +8,7 @@
 // [Visit.Weigh] compares all other refusals across requests, and confirms only those that nothing but the address explains:
 //
 //	is it chance?       refusals must come closer together than they have before     compare.go
-//	                    and a slowdown must lower their share                        chance.go
+//	                    and a slowdown must lower their share                        slowdown.go, chance.go
 //	is it the URL?      the URL must be served at another address, or later          compare.go
 //	is it the client?   other clients, hosts and paths must be refused too           compare.go
 //	is it the site?     after a series, requests wait, and a canary request is sent  outage.go
@@ -28,7 +28,7 @@
 //   - A bar keeps one URL or one caller from one proxy for a time.
 //
 // Each state changes in one function, which takes the reason and records it with package decision: Visit.setHold, site.setBelief, site.setBadURLs,
-// Visit.setChance and bans.set.
+// Visit.setChance and bans.set. Whether a site has a limit changes only in slowdown.go.
 //
 // The comment of a rule says which behavior of sites it serves, and names a test that fails without it, if one is known. A "crawl" there is
 // a simulated crawl in internal/tests/yield.

@@ -19,6 +19,8 @@ const (
 	minPause   = 12 * time.Second
 	maxPause   = time.Minute
 	pauseShare = 5
+	// longGap is a time without a page whose refusals teach no pace.
+	longGap = 12 * time.Second
 	// Between two pauses the crawl runs for so many times their length.
 	runsPerPause = 3
 	// misleadingAfter is for how long refusals must go on after a served canary request to be more than chance.
@@ -68,7 +70,7 @@ func (c *canary) notePage(host digest, home bool, cleared []*refusal, now time.T
 	if misled || home || (checked && c.refused && len(cleared) > 0) {
 		c.reliable = host
 	}
-	endsGap = checked && now.Sub(c.lastPage) > minPause
+	endsGap = checked && now.Sub(c.lastPage) > longGap
 	c.lastPage = now
 	c.failed = false
 	c.served = time.Time{}

@@ -16,7 +16,7 @@ const attemptsPerStrike = 16
 // nearsBan reports whether a refusal at a learned pace brings its address close to a ban. A site with fail2ban counts it even if it is chance,
 // so the pace must count it too. The crawl TestCrowdAtSiteThatBans fails without it.
 func (s *site) nearsBan(r *refusal) bool {
-	if s.confirmed == 0 || s.interval == 0 || r.NeverServed || slices.Contains(s.caution.tolerated, r.Kind) || !s.limitsWith(r.Kind) {
+	if s.slowdown.state == noLimit || s.slowdown.interval == 0 || r.NeverServed || slices.Contains(s.caution.tolerated, r.Kind) || !s.limitsWith(r.Kind) {
 		return false
 	}
 	strikes, cleared := r.strikes()
@@ -40,11 +40,14 @@ func (r *refusal) strikes() (n int, cleared bool) {
 func (s *site) mayBeAtLimit(r *refusal, strikes int) bool {
 	attempts := r.number[ofAddress]
 	dense := attempts <= strikes*attemptsPerStrike || len(r.address.since(attempts-banStrikes, ofAddress)) > 1
-	return dense || s.slowdownHelped || s.interval >= time.Second
+	return dense || s.slowdown.state == limitProven || s.slowdown.interval >= time.Second
 }
 
 // banDelay is the longest that a site is expected to take from the last strike to the ban.
 const banDelay = 5 * time.Second
+
+// shortestBan is the least time without a page that may have been a ban.
+const shortestBan = 24 * time.Second
 
 // caution is what a site has shown about bans for repeated refusals.
 type caution struct {
@@ -86,7 +89,7 @@ func wasBlocked(a *address) bool {
 		if r.number[ofAddress] != a.refusals[i].number[ofAddress]+1 {
 			first = r
 		}
-		if r.at.Sub(first.at) > 2*minPause {
+		if r.at.Sub(first.at) > shortestBan {
 			return true
 		}
 	}

@@ -56,8 +56,8 @@ func (s *chanceScout) hasFailed(share *limit.Chance, now time.Time) bool {
 
 // mayScout reports whether an address is refused no more often than the others, whose share it must keep to. Where that is high, one page shows too
 // little, and a bad scout would pass for banned.
-func (c *chance) mayScout(at *address) bool {
-	share, attempts, refusals := c.expectedShare(), float64(at.answers.Attempts), float64(at.answers.Refusals)
+func (s *site) mayScout(at *address) bool {
+	share, attempts, refusals := s.expectedShare(), float64(at.answers.Attempts), float64(at.answers.Refusals)
 	return !at.reported && refusals <= share*attempts+math.Sqrt(attempts)/4 && (share < 2.0/3 || attempts-refusals > 1)
 }
 
@@ -65,13 +65,13 @@ func (c *chance) mayScout(at *address) bool {
 func (v *Visit) beginTestIfDue(a Answer, at *address, now time.Time) {
 	c := &v.site.chance
 	leaves := v.Session && v.who.attempts <= v.begun // no session is steered, so one that lasts for a single page would leave the scout idle
-	if c.state != noChance || a.Fallback || leaves || !c.mayScout(at) || !c.isTestDue(now) {
+	if c.state != noChance || a.Fallback || leaves || !v.site.mayScout(at) || !v.site.isTestDue(now) {
 		return
 	}
 	if !v.h.config.Store.Scout(v.targetName, v.site.part, a.Lease) {
 		return
 	}
-	v.setChance(chanceTest, decision.Because("%.0f%% of the requests are refused in spite of the slowdown, and retries get through", 100*c.expectedShare()), now)
+	v.setChance(chanceTest, decision.Because("%.0f%% of the requests are refused in spite of the slowdown, and retries get through", 100*v.site.expectedShare()), now)
 	c.scout.address = at
 	c.scout.seen = now
 }

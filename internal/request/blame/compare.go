@@ -51,7 +51,7 @@ func (s *site) compare(r *refusal, c *caller) []Refusal {
 // close together, and random errors do not. The refusals of one URL count once it is served too, as when a crawler polls it. TestClusters
 // fails without it.
 func (s *site) cluster(counts func(*refusal) bool) []*refusal {
-	first := s.numbers(func(r *refusal) bool { return counts(r) && r.isChance() }).Cluster(s.settled, s.sensitivity())
+	first := s.numbers(func(r *refusal) bool { return counts(r) && r.isChance() }).Cluster(s.settled, s.slowdown.sensitivity())
 	if first == 0 {
 		return nil
 	}
@@ -60,7 +60,9 @@ func (s *site) cluster(counts func(*refusal) bool) []*refusal {
 
 // isCleared reports whether the URL is not the cause of a refusal. At a site with a known limit and without bad URLs that needs no retry,
 // because each further refusal may count towards a ban. TestClusters fails without it.
-func (s *site) isCleared(r *refusal) bool { return r.isCleared() || s.hasLimit() && !s.badURLs }
+func (s *site) isCleared(r *refusal) bool {
+	return r.isCleared() || s.slowdown.hasLimit() && !s.badURLs
+}
 
 // servesMostSince reports whether the site has served far more pages since a refusal than it has refused other URLs. Otherwise a limit or an
 // outage explains why that URL is refused again. TestBurstAtLimitLosesFewPages fails without it.
@@ -83,7 +85,7 @@ func (s *site) servesMostSince(first *refusal) bool {
 // isOverrun reports whether the site has long given an answer to more attempts than chance explains, and no pace was tried yet. The refusals of a
 // limit on concurrent requests are too even to form a cluster. TestSteadyRefusalsGetOneSlowdown fails without it.
 func (s *site) isOverrun(answer classify.Kind) bool {
-	return s.confirmed == 0 && s.forgotten > 0 && s.bans.verdict != bansConfirmed && s.totals.share(answer, answer == classify.Limited && s.belief.state == refuted) > overrunShare
+	return s.slowdown.state == noLimit && s.forgotten > 0 && s.bans.verdict != bansConfirmed && s.totals.share(answer, answer == classify.Limited && s.belief.state == refuted) > overrunShare
 }
 
 // ownCluster returns the latest refusals of one address, if the other addresses show that they are too many for chance. Sites ban or limit
@@ -91,7 +93,7 @@ func (s *site) isOverrun(answer classify.Kind) bool {
 func (s *site) ownCluster(r *refusal, c *caller) []*refusal {
 	a := r.address
 	before := s.chanceAtOthers(a)
-	open, doubt := a.since(a.settled, ofAddress), s.sensitivity()
+	open, doubt := a.since(a.settled, ofAddress), s.slowdown.sensitivity()
 	if a.served == 0 {
 		doubt = limit.Strong // the fleet loses little if that is wrong
 	}
@@ -261,7 +263,7 @@ func (s *site) belongsToLimit(r *refusal, scout, excused bool) bool {
 	switch {
 	case scout && s.showsLimit(r.Kind), s.countsDown(r):
 		return true
-	case r.number[ofSite] <= s.confirmed && !r.isOfAddress(): // it was under way when its cluster was confirmed
+	case r.number[ofSite] <= s.slowdown.confirmed && !r.isOfAddress(): // it was under way when its cluster was confirmed
 		return true
 	}
 	badURL := excused || r.repeated && s.badURLs

@@ -10,6 +10,8 @@ const (
 	// One request passes a hold after each quarter of its age, within these bounds. The upper one is no usual timeout of clients, or each test
 	// might begin just before its client gives up. The crawl TestOnlyProxyAt503/only-proxy-ban fails without that.
 	firstHold, maxHold, holdShare = time.Second, 29 * time.Second, 4
+	// testedAfter is when new URLs begin to test a hold, at a site that has shown neither bad URLs nor a limit.
+	testedAfter = 12 * time.Second
 	// testShare takes the place of holdShare in a test, which must get through a run of URLs.
 	testShare = 8
 	// maxRetries is how often the client may ask again without waiting, for a URL whose refusal it has got in a test.

@@ -123,7 +123,7 @@ func TestNewURLsTestAnInferredHold(t *testing.T) {
 		past   script
 		begins time.Duration
 	}{
-		"at first":                  {warm, minPause},
+		"at first":                  {warm, testedAfter},
 		"after waiting has helped":  {warm + "/1 a429\n+20s /1 b200\n" + warm, HopelessAfter},
 		"after bad URLs":            {warm + "/1 a429\n20x *200\n/1 b429\n" + warm, 0},
 		"never after a real outage": {warm + "known=429\n", time.Hour},

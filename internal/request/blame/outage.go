@@ -85,7 +85,7 @@ func (v *Visit) suspicious() []*refusal {
 	if series := v.who.series(ofCaller); s.isLong(series, ofCaller, v.Session) {
 		return series
 	}
-	if s.hasLimit() || s.badURLs {
+	if s.slowdown.hasLimit() || s.badURLs {
 		return nil
 	}
 	if cluster := s.cluster(func(*refusal) bool { return true }); len(cluster) > 0 && !s.isOfPart(cluster) {
@@ -237,7 +237,7 @@ func (v *Visit) planTest(h *hold, a Answer, now time.Time) {
 	case s.badURLs:
 		h.tested = h.started
 	default:
-		h.tested = h.started.Add(minPause)
+		h.tested = h.started.Add(testedAfter)
 	}
 }
 

@@ -46,19 +46,19 @@ func (p *pacedChance) isTooQuick(frequent bool) bool {
 
 // confirmIfTooQuick takes a page, and the earlier refusals of its URL. If refusals were far rarer at a slower pace, they are no chance.
 func (s *site) confirmIfTooQuick(interval time.Duration, cleared []*refusal) []Refusal {
-	if s.confirmed == 0 || interval == 0 {
+	if s.slowdown.state == noLimit || interval == 0 {
 		return nil
 	}
-	p := &s.pacedChance
+	p := &s.slowdown.atPace
 	p.note(interval, false, false)
 	for _, r := range cleared {
 		if r.interval > 0 && s.limitsWith(r.Kind) {
 			p.note(r.interval, true, r.isReported())
 		}
 	}
-	if !p.isTooQuick(s.chance.futility.GoesOn()) {
+	if !p.isTooQuick(s.slowdown.futility.GoesOn()) {
 		return nil
 	}
-	limited := slices.DeleteFunc(slices.Clone(s.since(s.confirmed, ofSite)), func(r *refusal) bool { return !r.isCleared() })
+	limited := slices.DeleteFunc(slices.Clone(s.since(s.slowdown.confirmed, ofSite)), func(r *refusal) bool { return !r.isCleared() })
 	return s.confirmAll(limited, ", far more than at a slower pace")
 }

@@ -168,7 +168,7 @@ func (v *Visit) testReach(s *site, a Answer, confirmed []Refusal) {
 // noteResource records that the section of a visit states a quota, and returns that, or nil.
 func (v *Visit) noteResource(a Answer, q lease.Quota, now time.Time) *resource {
 	s := v.site
-	mayBeUnnamed := s.part == "" && s.confirmed == 0 && !s.hadOutage && s.saved == classify.None
+	mayBeUnnamed := s.part == "" && s.slowdown.isUntried() && s.saved == classify.None
 	r := v.h.quotas.note(v.quotaPlace(), a, q, mayBeUnnamed, now)
 	if r != nil {
 		v.saveQuota(r)

@@ -3,7 +3,6 @@ package blame
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
@@ -29,25 +28,14 @@ type site struct {
 	waitHelped bool // it has served a URL long after refusing it
 	badURLs    bool // a refusal is blamed on its URL, and no page has shown that to be wrong
 
-	// The last cluster of the whole site that was confirmed.
-	confirmedAt    time.Time
-	confirmed      int  // the number of the last attempt that was sent at the pace before it
-	unprovenFrom   int  // the number at which it begins, until it is known whether slowing down has helped
-	slowdownHelped bool // it has, at least once
-
-	hadOutage       bool          // it has refused all requests of a hold
-	interval        time.Duration // at which its last refusal has come
-	initialInterval time.Duration // that before any confirmation, which is a rule's or was learned elsewhere
-
+	slowdown         slowdown
 	bans             bans
 	steering         steering
 	belief           belief
 	chance           chance
-	pacedChance      pacedChance
 	assets           joinedAssets
 	canary           canary
 	caution          caution
-	drops            limit.Drops
 	usual            usual
 	debts            debts
 	blockPageProxies blockPageProxies
@@ -79,20 +67,6 @@ func (a *address) load(interval time.Duration) limit.Load {
 		return limit.Slowing
 	}
 	return limit.Slowed
-}
-
-// hasLimit reports whether the site is asked at a pace that has lowered its refusals, or that an outage has slowed. A site with a known limit is
-// likely to refuse for the same reason again. TestClusters fails without it.
-func (s *site) hasLimit() bool {
-	return s.slowdownHelped && s.interval > 0 || s.hadOutage && s.interval > s.initialInterval
-}
-
-// sensitivity returns how readily refusals are taken for a limit.
-func (s *site) sensitivity() limit.Doubt {
-	if s.hasLimit() {
-		return limit.Strong
-	}
-	return limit.Slight
 }
 
 // noteRepeats compares a new refusal with the earlier ones of its URL. Sites refuse some URLs at every address, and the retries of those must
@@ -187,7 +161,7 @@ func (s *site) confirm(refusals []*refusal) (all []Refusal) {
 // confirmOne confirms a new refusal. If it was under way with a cluster, it shares the state of that.
 func (s *site) confirmOne(r *refusal) []Refusal {
 	reports := s.confirm([]*refusal{r})
-	if r.number[ofSite] <= s.confirmed && s.unprovenFrom > 0 && !s.slowdownHelped {
+	if d := &s.slowdown; r.number[ofSite] <= d.confirmed && d.unprovenFrom > 0 && d.state == limitSuspected {
 		r.state = provisional
 	}
 	return reports
@@ -201,7 +175,7 @@ func (s *site) confirmAll(cluster []*refusal, evidence string) []Refusal {
 		return r.isOfAddress() || (limited && r.Kind == classify.Forbidden && !r.isCleared()) // a private URL amid the 429s of a limit
 	})
 	// If a slowdown has helped before, only the first refusal is unproven, unless that would leave no record of the site's chance.
-	trusted := s.slowdownHelped && len(cluster) < maxRefusals
+	trusted := s.slowdown.state == limitProven && len(cluster) < maxRefusals
 	var unproven []*refusal
 	for i, r := range cluster {
 		if !r.isReported() && (i == 0 || !trusted) {
@@ -211,26 +185,13 @@ func (s *site) confirmAll(cluster []*refusal, evidence string) []Refusal {
 			r.previous = cluster[i-1].number[ofSite]
 		}
 	}
-	s.beginProof(cluster, evidence)
+	s.slowdown.begin(cluster, &s.tally, s.log, evidence)
 	s.settled = s.attempts
-	s.confirmed = s.attempts
-	s.confirmedAt = time.Now()
-	s.pacedChance.Rearm()
 	reports := s.confirm(cluster)
 	for _, r := range unproven {
 		r.state = provisional
 	}
 	return reports
-}
-
-// beginProof marks a cluster for reviewSlowdown. Two clusters without a page between them are one slowdown.
-func (s *site) beginProof(cluster []*refusal, evidence string) {
-	if len(cluster) > 0 && s.unprovenFrom == 0 && !s.hasLimit() {
-		s.log.Change("no limit", "limit suspected", describe(cluster, evidence))
-	}
-	if len(cluster) > 0 && (s.unprovenFrom == 0 || s.served > s.confirmed) {
-		s.unprovenFrom = cluster[0].number[ofSite]
-	}
 }
 
 // confirmOutage returns the refusals of a hold that are not reported yet, because a site that refuses everything may be limiting all addresses.
@@ -249,7 +210,7 @@ func (s *site) confirmOutage(series []*refusal, ofKey bool) (all []Refusal) {
 		all = append(all, confirmed)
 	}
 	s.settled = s.attempts
-	s.hadOutage = true
+	s.slowdown.hadOutage = true
 	return all
 }
 
@@ -265,36 +226,6 @@ func (s *site) dismissSeries(outage bool) {
 	}
 }
 
-// reviewSlowdown compares the last confirmed cluster with the attempts since. Some sites refuse at random at any pace, so its refusals count as
-// chance until slowing down has helped. A wrong confirmation thus makes the next one harder. TestClusters fails without it.
-func (s *site) reviewSlowdown() {
-	if s.unprovenFrom == 0 {
-		return
-	}
-	claim := s.since(s.unprovenFrom-1, ofSite)
-	after := limit.Sample{Refusals: len(s.since(s.confirmed, ofSite)), Attempts: s.served - s.confirmed}
-	if after.Refusals > fewRefusals { // the refusals go on
-		s.unprovenFrom = 0
-		return
-	}
-	inCluster := func(r *refusal) bool {
-		return r.isReported() && r.number[ofSite] <= s.confirmed && (r.isCleared() || !r.repeated)
-	}
-	// A limit may refuse for a while after the slowdown. Chance goes on refusing, so each refusal makes the test ten times stricter.
-	if after.Attempts <= after.Refusals || limit.Slight.Excess(sampleOf(claim, ofSite, inCluster), after) <= math.Pow10(after.Refusals) {
-		return
-	}
-	if !s.slowdownHelped {
-		s.log.Change("limit suspected", "backoffs helped", decision.Because("%v in %v since", decision.N(after.Refusals, "refusal"), decision.N(after.Attempts, "request")))
-	}
-	s.unprovenFrom, s.slowdownHelped = 0, true
-	for _, r := range claim {
-		if r.state == provisional {
-			r.state = upheld
-		}
-	}
-}
-
 // forgetLimit lets a later limit be found as if it were the first, because chance explains the refusals so far.
 func (s *site) forgetLimit() {
 	s.setBadURLs(false, decision.Because("chance explains the refusals"))
@@ -303,12 +234,7 @@ func (s *site) forgetLimit() {
 	s.debts = nil
 	s.totals = totals{}
 	s.caution = caution{}
-	s.pacedChance = pacedChance{}
-	s.interval = 0
-	s.confirmed = 0
-	s.unprovenFrom = 0
-	s.slowdownHelped = false
-	s.hadOutage = false
+	s.slowdown.forget()
 }
 
 // narrow confines the limit of a site to the section or the host of a scope, if the refusals allow that.

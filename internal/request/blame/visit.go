@@ -241,8 +241,8 @@ func (v *Visit) Begin(proxy string, rotating bool) (n Number, patience time.Dura
 		v.who.attempts++
 		n = Number{v.site.attempts, a.attempts, v.who.attempts}
 		v.firstNumber = cmp.Or(v.firstNumber, n[ofSite])
-		if s := v.site; now.Sub(s.confirmedAt) < firstHold { // the new pace holds only from an address's next request on
-			s.settled, s.confirmed = s.attempts, s.attempts
+		if s := v.site; now.Sub(s.slowdown.confirmedAt) < firstHold { // the new pace holds only from an address's next request on
+			s.settled, s.slowdown.confirmed = s.attempts, s.attempts
 		}
 	}
 	return n, v.site.usual.patience(a.usual, rotating)
@@ -288,7 +288,7 @@ func (v *Visit) Usual() time.Duration {
 func (v *Visit) Budget(kind classify.Kind) Budget {
 	v.lock()
 	defer v.unlock()
-	return v.site.debts.budget(kind, v.site.attempts, v.site.interval > 0)
+	return v.site.debts.budget(kind, v.site.attempts, v.site.slowdown.interval > 0)
 }
 
 // Retried notes what the retries after a kind of failure have cost, and whether they have got the page.

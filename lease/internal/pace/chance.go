@@ -88,7 +88,7 @@ func (s *site) forgetBlocks() {
 	s.bans = bans{}
 	s.outage = outage{}
 	s.refusalKinds = refusalKinds{}
-	s.relapses = relapses{}
+	s.futility.relapses = relapses{}
 	s.periodPages = 0
 	s.tolerant = false
 	s.sharedLimit = false

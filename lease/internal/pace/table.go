@@ -8,7 +8,7 @@
 //   - The other addresses at that pace follow, which spares them the refusal. An address that is never refused leaves the others
 //     behind, whether the target counts by address, by network or over all (lesson.go).
 //   - A refusal of another kind than that of the limit (kind.go), the ban of a single address (ban.go) and errors that go on at any pace
-//     (relapse.go) leave no slowdown behind.
+//     (futility.go) leave no slowdown behind.
 //   - A slowdown after bans is tested by one address at full speed, and undone if that is served (bantest.go).
 //   - So is a slowdown that has not lowered the share of refusals (chance.go).
 //   - A quota that the target states, or that follows from a Retry-After, is spent without refusals (quota.go).

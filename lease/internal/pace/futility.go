@@ -13,6 +13,13 @@ const (
 	calmPages = 12
 )
 
+// futility decides whether the slowdowns of a site have been in vain, in the two cases that package blame cannot see: for clients that compare
+// no refusals, and after errors that have ended by themselves.
+type futility struct {
+	noise
+	relapses relapses
+}
+
 // relapses recognises a backend that fails a share of its requests for a while. Its 503s go on after each slowdown, so the
 // slowdowns are undone when the errors stop.
 type relapses struct {
@@ -36,7 +43,7 @@ func (n *relapses) refuse(a *address, r Refusal, inSeries bool) {
 //
 // TestSlowdownsEndWithTheErrorsOfABackend fails without this.
 func (s *site) undoIfFutile(now time.Time) {
-	n := &s.relapses
+	n := &s.futility.relapses
 	n.calm++
 	if n.calm != calmPages<<n.undone {
 		return
@@ -46,4 +53,12 @@ func (s *site) undoIfFutile(now time.Time) {
 		s.unlearn(decision.Because("503s went on after %d slowdowns and have now ended, as when a backend fails", n.count), now)
 	}
 	n.count /= 2
+}
+
+// excuseNoise marks the block of an address as explained if it is noise. The address then leaves its pace behind.
+func (s *site) excuseNoise(a *address, v Attempt) {
+	s.futility.weigh(a, v.Sent)
+	if s.futility.excuses(a) {
+		a.block.explained, a.block.next = true, a.learner.hurried()
+	}
 }

@@ -1,0 +1,59 @@
+package blame
+
+import (
+	"testing"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/decision"
+)
+
+// In a history, '.' is a page and 'x' a refusal. '!' confirms the refusals so far as a cluster and 'o' as an outage, and either makes the pace
+// slower. '~' finds that they are chance.
+func TestLimitStates(t *testing.T) {
+	const pages = "........................................"
+	for name, test := range map[string]struct {
+		history  string
+		rule     time.Duration
+		state    limitState
+		hasLimit bool
+	}{
+		"no cluster":                {pages + "x.x" + pages, 0, noLimit, false},
+		"a cluster":                 {pages + "xxxxxx!x.", 0, limitSuspected, false},
+		"the refusals end":          {pages + "xxxxxx!" + pages, 0, limitProven, false},
+		"a refusal at the new pace": {pages + "xxxxxx!" + pages + "x", 0, limitProven, true},
+		"a further cluster":         {pages + "xxxxxx!" + pages + "xx!", 0, limitProven, true},
+		"the refusals go on":        {pages + "xxxxxx!x.xx.x.xx.x.xx.x.xx.x.xx.xx." + pages + pages, 0, limitSuspected, false},
+		"an outage":                 {pages + "xxxxxxo.x", time.Second, noLimit, true},
+		"only the pace of a rule":   {pages + "xxxxxxo.", time.Second, noLimit, false},
+		"chance":                    {pages + "xxxxxx!" + pages + "xxo~x", 0, noLimit, false},
+	} {
+		if d := slowdownAfter(test.history, test.rule); d.state != test.state || d.hasLimit() != test.hasLimit {
+			t.Errorf("%s: got state %d and hasLimit %v, want %d and %v", name, d.state, d.hasLimit(), test.state, test.hasLimit)
+		}
+	}
+}
+
+func slowdownAfter(history string, interval time.Duration) *slowdown {
+	d, site, log := new(slowdown), new(tally), decision.Recorder{Log: new(decision.Log)}
+	for _, event := range history {
+		switch event {
+		case '.':
+			site.attempts++
+			site.served = site.attempts
+			d.review(site, log)
+		case 'x':
+			site.attempts++
+			site.add(&refusal{number: Number{ofSite: site.attempts}, state: provisional}, ofSite, maxRefusals)
+			d.noteRefusal(interval)
+		case '!':
+			d.begin(site.refusals, site, log, "")
+			interval += time.Second
+		case 'o':
+			d.hadOutage = true
+			interval += time.Second
+		case '~':
+			d.forget()
+		}
+	}
+	return d
+}
