@@ -55,8 +55,8 @@ var mutants = []mutant{
 	{"a foreign instance replaced", "decidePresent", "decideForeign(f, s)", "decideReplace(f, s)", reconcilerWalk("rival")},
 	{"a foreign instance deleted with the record", "decideDelete", "decideAbandon(f, s)", "step{action: actionDelete, after: f.intervals.DeletionPoll}", reconcilerWalk("rival")},
 	{"a foreign instance deleted unread", "decideUnreadable", "f.foreign", "false", reconcilerWalk("rival, permanent Get")},
-	{"a foreign owner not recorded", "setInstance", "cmp.Or(in.Marks.Owner(), mark.UnknownOwner)",
-		"cmp.Or(in.Marks.Owner(), mark.Owner(s.Instance.Hash))", reconcilerWalk("plain rival, permanent Get")},
+	{"a foreign owner not recorded", "setInstance", "mark.UnknownOwner",
+		"mark.Owner(s.Instance.Hash)", reconcilerWalk("plain rival, permanent Get")},
 	{"a foreign instance left unsettled", "decideAbandon", "f.unproven()", "false", reconcilerWalk("rival, brief proxies")},
 	{"a foreign instance recorded unsettled", "decidePresent", "f.unproven()", "false", reconcileTest("TestAForeignInstanceNeedsProof")},
 }
