@@ -198,15 +198,14 @@ func (p *plan) grow() {
 	}
 }
 
-// makeRoom drains one due member of a full pool, once the previous replacement has ended. It skips banned members, because the
-// backend could give the successor the address that has just come free, and foreign ones, whose places would not come free.
+// makeRoom drains one due member of a full pool, once the previous replacement has ended.
 func (p *plan) makeRoom() {
 	if len(p.create)+len(p.stranded) > 0 || count(p.kept, (*member).starting) > 0 {
 		return
 	}
 	p.limit = cmp.Or(p.providerLimit(), p.foreignLimit(), p.roomLimit())
 	slices.SortFunc(p.due, leavesBefore)
-	i := slices.IndexFunc(p.due, func(m *member) bool { return m.due != causeBan && !m.pinned && !m.listed.Foreign })
+	i := slices.IndexFunc(p.due, p.mayMakeRoom)
 	if i < 0 || len(p.leaving)+len(p.unseen) > 0 {
 		return
 	}
@@ -215,6 +214,13 @@ func (p *plan) makeRoom() {
 		p.status.reserve(p.due[i].UID, p.now) // or a repair could use up the budget during the drain
 		p.due = slices.Delete(p.due, i, i+1)
 	}
+}
+
+// mayMakeRoom reports whether a due member may leave before its successor exists. The backend could give that successor a banned
+// address that has just come free, and the place of a foreign instance would not come free.
+func (p *plan) mayMakeRoom(m *member) bool {
+	mayBeNetwork := m.due == causeUnreachable && !slices.ContainsFunc(p.kept, (*member).ready)
+	return m.due != causeBan && !m.pinned && !m.listed.Foreign && !mayBeNetwork
 }
 
 // roomLimit says why a full pool adds no member.

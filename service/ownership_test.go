@@ -198,6 +198,29 @@ func TestPoolReplacesDeadInstancesThatItTakesBack(t *testing.T) {
 	}
 }
 
+func TestFullPoolKeepsItsInstancesWhileTheNetworkIsDown(t *testing.T) {
+	inLab(t, func(l *lab) {
+		l.run(l.install("p"))
+		c, old := l.install("p"), l.has(4)
+		l.edit(c, "Instances: 8", "Instances: 4")
+		c.Health.Prober = health.ProberFunc(func(context.Context, health.Target) health.Result { return health.Result{Party: health.PartyDial} })
+		l.start(c)
+		l.wait(10 * time.Minute)
+		l.keeps(old, 4)
+	})
+}
+
+func TestJobFailsSoonIfTheFirstMemberIsRefused(t *testing.T) {
+	inLab(t, func(l *lab) {
+		c, began := l.install("p"), time.Now()
+		c.Health.Prober = health.ProberFunc(func(context.Context, health.Target) health.Result { return health.Result{Party: health.PartyStatus} })
+		l.job(c, false)
+		if took := time.Since(began); took > 5*time.Minute {
+			t.Errorf("it took %v", took)
+		}
+	})
+}
+
 func TestAdoptionTakesWhatExistsAtTheStart(t *testing.T) {
 	for _, marked := range []bool{false, true} {
 		inLab(t, func(l *lab) {

@@ -31,7 +31,7 @@ type Census struct {
 	// Reading reports whether a source will add proxies, and Pools whether a pool may.
 	Reading, Pools bool
 
-	growing bool // a pool is about to add members
+	growing bool // a pool is about to add its first members
 	failed  int
 	reasons causes.Tally
 	sources []string // the problems of lists
@@ -91,7 +91,7 @@ func (c *Census) AddSource(name string, s listsource.Status) {
 func (c *Census) addPool(p *pool.Pool) {
 	s := p.Status
 	c.Pools = true
-	c.growing = c.growing || s.Replicas < s.Desired && !p.Spec.Paused && s.Condition(pool.Limited).Status != proxy.True
+	c.growing = c.growing || s.Replicas == 0 && s.Desired > 0 && !p.Spec.Paused && s.Condition(pool.Limited).Status != proxy.True
 }
 
 func (c Census) pending() int { return max(0, c.Total-c.Healthy-c.failed) }
