@@ -84,14 +84,23 @@ func newDown(types map[string]ProviderType) *cobra.Command {
 	return cmd
 }
 
-// checkFormerID is for a teardown that has found no instance left. Without a state file, that may be due to an edit of the fleetID,
-// because providers list only the declared one. It returns an error if the default state file of the manifests shows that.
-func (d *documents) checkFormerID(ctx context.Context, declared string, stderr io.Writer) (err error) {
-	if _, missing := os.Stat(d.statePath()); missing == nil {
-		return nil
+// checkFormerID is for a teardown that has found no instance left. That may be due to an edit of the fleetID, because providers list
+// only the declared one. Beside an existing state file it only warns, because the other ID may be that of another environment.
+func (d *documents) checkFormerID(ctx context.Context, declared string, stderr io.Writer) error {
+	former := d.formerInstances(ctx, declared)
+	if _, err := os.Stat(d.statePath()); err != nil {
+		cli.PrintError(stderr, fmt.Errorf("warning: the state file %s does not exist, so only the fleetID %q was searched; instances of an earlier ID need that ID",
+			d.statePath(), declared))
+		return former
 	}
-	cli.PrintError(stderr, fmt.Errorf("warning: the state file %s does not exist, so only the fleetID %q was searched; instances of an earlier ID need that ID",
-		d.statePath(), declared))
+	if former != nil {
+		cli.PrintError(stderr, fmt.Errorf("warning: %w", former))
+	}
+	return nil
+}
+
+// formerInstances returns an error if the default state file of the manifests has instances under another fleetID.
+func (d *documents) formerInstances(ctx context.Context, declared string) (err error) {
 	path := (&documents{files: d.files}).statePath()
 	_ = stateCheck{path: path}.read(ctx, func(state *bolt.Store) error { // a file that cannot be read is not the one that was asked for
 		if former := state.Fleet(); former != declared && recordsInstances(ctx, state) {
