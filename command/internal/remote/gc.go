@@ -204,6 +204,13 @@ func meaning(v client.InstanceSweep) string {
 		return "its age is unknown; delete it at the provider if it is not wanted"
 	case "NoIncarnation":
 		return "a deletion could hit its successor; a later sweep checks again"
+	}
+	return markMeaning(v.Reason)
+}
+
+// markMeaning explains the reasons that follow from the marks of an instance alone.
+func markMeaning(reason string) string {
+	switch reason {
 	case "NoUID":
 		return "it does not say which proxy it was made for, and is never deleted"
 	case "OtherOwner":
