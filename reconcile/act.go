@@ -57,7 +57,9 @@ func (r *Reconciler) create(ctx context.Context, f *facts, st step) (newFacts bo
 	call, cancel := context.WithDeadline(ctx, intent.Planned.Std().Add(f.delays.Call))
 	defer cancel()
 	f.instance, f.instanceErr = r.Providers[intent.Provider].Create(call, request)
-	f.createCalled, f.firstCreate, f.unusedID = true, first, first && r.unusedID(ctx, f)
+	f.createCalled = true
+	f.firstCreate = first
+	f.unusedID = first && r.unusedID(ctx, f)
 	r.observeOwner(f)
 	r.observeHealth(f)
 	r.logCreated(ctx, f)
