@@ -89,9 +89,23 @@ func (s *Status) unreserve(uid string) {
 	s.Reserved = slices.DeleteFunc(s.Reserved, func(r Reservation) bool { return r.UID == uid })
 }
 
+// countsUntil returns when a create at some time stops counting.
+func countsUntil(created time.Time) proxy.Time {
+	return proxy.At(created.Truncate(time.Minute).Add(time.Hour + time.Minute))
+}
+
+// uncountCreate removes a create that was counted at some time, if the status still has it.
+func (s *Status) uncountCreate(counted time.Time) {
+	s.Creates = slices.Clone(s.Creates)
+	if i := slices.IndexFunc(s.Creates, func(c Creates) bool { return c.Until == countsUntil(counted) }); i >= 0 {
+		s.Creates[i].Count--
+	}
+	s.Creates = slices.DeleteFunc(s.Creates, func(c Creates) bool { return c.Count == 0 })
+}
+
 // countCreate adds a create to those of the last hour.
 func (s *Status) countCreate(_ string, now time.Time) {
-	recent, until := s.recentCreates(now), proxy.At(now.Truncate(time.Minute).Add(time.Hour+time.Minute))
+	recent, until := s.recentCreates(now), countsUntil(now)
 	if len(recent) == 0 || recent[len(recent)-1].Until != until {
 		recent = append(recent, Creates{Until: until})
 	}
@@ -108,7 +122,15 @@ func (m *member) awaitsBudget() bool {
 // PermitCreate is the function of that name for the fleet's configuration. It stores a create in the budget of the proxy's pool, or
 // returns why that allows none. It refuses members that are draining, permits all proxies without a pool, and may be called concurrently.
 func (c *Controller) PermitCreate(ctx context.Context, member *proxy.Proxy) (refusal string, err error) {
-	return c.permit(ctx, member, (*Status).countCreate)
+	create := pendingCreate{pool: poolOf(member), member: member.Key, uid: member.UID, former: member.Status.Instance.Incarnation}
+	refusal, err = c.permit(ctx, member, func(s *Status, uid string, now time.Time) {
+		s.countCreate(uid, now)
+		create.permitted = now
+	})
+	if err == nil && !create.permitted.IsZero() {
+		c.pending.add(create)
+	}
+	return refusal, err
 }
 
 // PermitReplace is the function of that name for the fleet's configuration. It is like [Controller.PermitCreate], but only sets
@@ -117,13 +139,18 @@ func (c *Controller) PermitReplace(ctx context.Context, member *proxy.Proxy) (re
 	return c.permit(ctx, member, (*Status).reserve)
 }
 
+// poolOf returns the key of a member's pool. Its name is empty for any other proxy.
+func poolOf(member *proxy.Proxy) proxy.Key {
+	return proxy.Key{Namespace: member.Namespace, Name: member.Annotations[Annotation]}
+}
+
 // permit lets charge take a create from the budget, or the one that is reserved for the member.
 func (c *Controller) permit(ctx context.Context, member *proxy.Proxy, charge func(*Status, string, time.Time)) (refusal string, err error) {
-	name := member.Annotations[Annotation]
-	if name == "" {
+	pool := poolOf(member)
+	if pool.Name == "" {
 		return "", nil
 	}
-	err = c.editStatus(ctx, proxy.Key{Namespace: member.Namespace, Name: name}, func(p *Pool) (bool, error) {
+	err = c.editStatus(ctx, pool, func(p *Pool) (bool, error) {
 		if member.Draining() { // its instance would get no lease, and could take the create that is set aside for the next member
 			refusal = "the member is leaving its pool, and gets no new instance"
 			return false, nil

@@ -49,10 +49,11 @@ type Config struct {
 
 // Controller makes the members of each pool match its spec. It runs on the leader.
 type Controller struct {
-	cfg    Config
-	states map[proxy.Key]*state // used by Run only
-	passes sync.WaitGroup
-	locks  statusLocks
+	cfg     Config
+	states  map[proxy.Key]*state // used by Run only
+	passes  sync.WaitGroup
+	locks   statusLocks
+	pending pendingCreates
 }
 
 // state is what the controller remembers of a pool between passes. A successor does without it.
@@ -150,6 +151,9 @@ func (c *Controller) prepare(pools []*Pool) (due []*Pool) {
 func (c *Controller) pass(ctx context.Context, p *Pool, s *state, r requests) error {
 	ctx, cancel := context.WithTimeout(ctx, passTimeout)
 	defer cancel()
+	if changed, err := c.countLateCreates(ctx, p.Key, s.members); changed || err != nil {
+		return err // the next pass has the new status
+	}
 	f, err := c.observe(ctx, p, s, r)
 	if err != nil {
 		return err

@@ -39,6 +39,8 @@
 //     annotation is deleted.
 //   - A Ready member whose provider is not configured gets no successor, because its instance cannot be deleted. The pool reports
 //     UnknownProvider. Ready members move to another provider no earlier than 15 s after a start.
+//   - A create counts towards CreatesPerHour from its first attempt, and then for an hour from when its instance appears. If the attempts
+//     have failed for over an hour, that instance can exceed the limit.
 //   - A deleted pool stays until its members are gone.
 //
 // # Failing zones

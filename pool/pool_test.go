@@ -247,6 +247,25 @@ func TestBudgetBoundsMachinesThatDieAtBoot(t *testing.T) {
 	}, func(w *world) { w.diesAtBoot = true })
 }
 
+func TestBudgetCountsAnInstanceFromItsLastAttempt(t *testing.T) {
+	testenv.Simulation(t)
+	spec := fixed(1, 3)
+	spec.CreatesPerHour = 2
+	run(t, spec, func(w *world) {
+		w.wait(20 * time.Minute)
+		w.has(0, 0, 0)
+		w.cause(troubles{})
+		w.wait(20 * time.Minute)
+		w.has(1, 1, 0)
+		w.equal("creates left", w.pool().CreatesLeft(time.Now()), 1)
+		w.scale(3)
+		w.wait(35 * time.Minute) // over an hour after the first attempt
+		w.has(2, 2, 0)
+		w.wait(30 * time.Minute)
+		w.has(3, 3, 0)
+	}, func(w *world) { w.failsCreates = []string{""} })
+}
+
 func TestIgnoredDeletesStopFurtherCreates(t *testing.T) {
 	testenv.Simulation(t)
 	run(t, fixed(3, 4), func(w *world) {
