@@ -44,31 +44,48 @@ func (m sharedStore) HasNewSession(lease string) bool {
 	return h != nil && h.session != nil && h.session.unserved
 }
 
+func (m sharedStore) IsDirectFirst() bool { return m.direct.on.Load() }
+
+// paceKey returns the key under which the regular proxies learn their pace for a part of a target.
+func (m sharedStore) paceKey(target, part string) string {
+	return m.direct.paceKey(m.rules.keyOf(target, part)).String()
+}
+
+// hasOwnPace reports whether the rule of a target lets a part have a pace, with which its reach is kept.
+func (m sharedStore) hasOwnPace(target, part string) bool {
+	return part == "" || m.paceKey(target, part) != m.paceKey(target, "")
+}
+
 func (m sharedStore) LoadReach(target, part string) string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.throttle.reach(partKey(target, part))
+	if !m.hasOwnPace(target, part) {
+		return ""
+	}
+	return m.throttle.paces.Reach(m.paceKey(target, part))
 }
 
 func (m sharedStore) SaveReach(target, part, text string) {
 	m.mu.Lock()
 	defer m.unlock()
 	now := m.advance()
-	m.throttle.setReach(partKey(target, part), text, now)
+	if m.hasOwnPace(target, part) {
+		m.throttle.paces.SetReach(m.paceKey(target, part), text, now)
+	}
 }
 
 func (m sharedStore) EndCaution(target, part string) {
 	m.mu.Lock()
 	defer m.unlock()
 	now := m.advance()
-	m.throttle.endCaution(m.direct.paceKey(partKey(target, part)), now)
+	m.throttle.paces.Tolerate(m.paceKey(target, part), now)
 }
 
 func (m sharedStore) Unlearn(target, part string) {
 	m.mu.Lock()
 	defer m.unlock()
 	now := m.advance()
-	m.throttle.unlearn(m.direct.paceKey(partKey(target, part)), now)
+	m.throttle.paces.Unlearn(m.paceKey(target, part), now)
 }
 
 func (m sharedStore) Scout(target, part, lease string) bool {
@@ -86,7 +103,7 @@ func (m sharedStore) SetChance(target, part string, byChance bool) {
 	m.mu.Lock()
 	defer m.unlock()
 	now, key := m.advance(), m.rules.keyOf(target, part)
-	m.throttle.paces.SetChance(key.String(), byChance, now)
+	m.throttle.paces.SetChance(m.paceKey(target, part), byChance, now)
 	if !byChance {
 		return
 	}
@@ -104,7 +121,7 @@ func (m sharedStore) SetChance(target, part string, byChance bool) {
 func (m sharedStore) IsChance(target string) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.throttle.paces.IsChance(target)
+	return m.throttle.paces.IsChance(m.paceKey(target, ""))
 }
 
 func (m sharedStore) Cooling(visit func(proxy, target, outcome string, since, until time.Time)) {
@@ -148,6 +165,6 @@ func (m sharedStore) Suspended(key string) (is bool) {
 // recorder returns the recorder for the decisions about a key.
 func (m *Memory) recorder(key targetKey) decision.Recorder {
 	target, part := limit.Split(key.regular().String())
-	about := decision.Subject{Target: target, Part: part, Fallback: key != key.regular() && !m.direct.on.Load()}
+	about := decision.Subject{Target: target, Part: part, Fallback: key != m.direct.paceKey(key.regular())}
 	return decision.Recorder{Log: &m.history.Decisions, Subject: about}
 }

@@ -326,22 +326,6 @@ func (t *throttle) unblock(p *member, target targetKey) bool {
 // hasten implements [Memory.Hasten].
 func (t *throttle) hasten(target targetKey, gap time.Duration) { t.paces.Hasten(target.String(), gap) }
 
-// endCaution lets the addresses of a part speed up, because it has shown that it does not ban for refusals.
-func (t *throttle) endCaution(part targetKey, now time.Time) { t.paces.Tolerate(part.String(), now) }
-
-// unlearn undoes the pace of a part, because flaky proxies have caused it.
-func (t *throttle) unlearn(part targetKey, now time.Time) {
-	t.paces.Unlearn(part.String(), now)
-}
-
-// reach returns the text by which the history knows the requests that the pace of a part is for.
-func (t *throttle) reach(part targetKey) string { return t.paces.Reach(part.String()) }
-
-// setReach keeps that text with the pace, so that it is stored and forgotten with it.
-func (t *throttle) setReach(part targetKey, text string, now time.Time) {
-	t.paces.SetReach(part.String(), text, now)
-}
-
 // learned returns the paces of the regular proxies, one for each part of a target, in any order.
 func (t *throttle) learned(now time.Time) map[targetKey]LearnedPace {
 	all := map[targetKey]LearnedPace{}

@@ -33,6 +33,7 @@ type Config struct {
 // noStore stands for a store whose paces are out of reach.
 type noStore struct{}
 
+func (noStore) IsDirectFirst() bool           { return false }
 func (noStore) SaveReach(_, _, _ string)      {}
 func (noStore) LoadReach(_, _ string) string  { return "" }
 func (noStore) EndCaution(_, _ string)        {}

@@ -8,6 +8,8 @@ import (
 // BlameStore is what package blame needs of the learned paces. Its methods are called with the history locked, and must neither wait nor call
 // the history.
 type BlameStore interface {
+	// IsDirectFirst reports whether the host's own address comes first. The fallback proxies of leases are then the regular ones of their owner.
+	IsDirectFirst() bool
 	// SaveReach keeps a text with the pace of a part of a target, for as long as that lasts. The text says where the pace holds, which a history
 	// must know again after a restart or an eviction.
 	SaveReach(target, part, text string)
