@@ -123,11 +123,15 @@ func (c *byteCounts) load() [2]int64 { return [2]int64{c.sent.Load(), c.received
 
 // AddTraffic implements [traffic.Sink].
 func (a *audit) AddTraffic(_ context.Context, b traffic.Batch) error {
+	a.count(b)
+	return nil
+}
+
+func (a *audit) count(b traffic.Batch) {
 	for _, e := range b.Entries {
 		a.reported.sent.Add(e.Sent)
 		a.reported.received.Add(e.Received)
 	}
-	return nil
 }
 
 type dialFunc = func(context.Context, string, string) (net.Conn, error)

@@ -22,7 +22,7 @@ var (
 // namedCrawls returns the crawls that have a goal, which are compared with the last release.
 func namedCrawls() []named {
 	return slices.Concat(messyCrawls(), usualSites(), fail2banFleets(), limiters(), recoveries(), stalls(), lookAlikes(), banCrawls(), longCrawls(),
-		kindsOfCrawlers(), crowds(), strictLimits(), bursts(), restartCrawls(), gatewayCrawls(), bothSides(), busyMirrors(), chanceCrawls(), slowLimits())
+		kindsOfCrawlers(), crowds(), strictLimits(), bursts(), restartCrawls(), gatewayCrawls(), bothSides(), busyMirrors(), chanceCrawls(), slowLimits(), waysIn())
 }
 
 func crawlNamed(t *testing.T, name string) named { return crawlNamedIn(t, namedCrawls(), name) }

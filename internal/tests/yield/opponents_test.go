@@ -27,8 +27,15 @@ func (rr *roundRobin) way(worker int) getter {
 	rr.turns.Lock()
 	defer rr.turns.Unlock()
 	from := rr.turn % len(rr.exits)
-	if rr.turn++; rr.sessions {
+	rr.turn++
+	switch {
+	case rr.sticky:
+		from = 0
+	case rr.sessions:
 		from = worker % len(rr.exits)
+	case rr.exits[from].own: // it has only the proxies
+		from = 0
+		rr.turn++
 	}
 	return func(ctx context.Context, host, path string, header http.Header) (reply, error) {
 		return rr.send(ctx, tunnel{from, host}, path, header)

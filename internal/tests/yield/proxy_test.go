@@ -10,20 +10,25 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
 )
 
 // The proxies speak SOCKS5, so that a request for an http URL goes through a tunnel, like one for https, without the cost of TLS.
-const firstPort = 10000
+const firstPort, vendorPort = 10000, 9999
 
 // dialer returns a function that connects in memory to the proxy of a port. The proxies work until ctx ends.
 func (s *site) dialer(ctx context.Context) func(context.Context, string, string) (net.Conn, error) {
 	filler := " " + strings.Repeat("x", pageSize-1) // one word is quick to parse
+	var turn atomic.Int64
 	return func(_ context.Context, _, address string) (net.Conn, error) {
 		_, port, _ := net.SplitHostPort(address)
 		n, _ := strconv.Atoi(port)
+		if n == vendorPort {
+			n = firstPort + int(turn.Add(1))%len(s.exits)
+		}
 		near, far := net.Pipe()
 		go func() {
 			defer far.Close()

@@ -76,6 +76,7 @@ type exit struct {
 	breaks  float64       // share of bodies that break off
 	silent  bool
 	paid    bool          // it is a fallback proxy
+	own     bool          // it is the host's own address, as with --direct-first, and comes last
 	staleAt time.Duration // the connections that are open then fall silent, as when a VPN reconnects; 0 is never
 	away    span          // it reaches no site, as a modem that reconnects
 }
