@@ -55,3 +55,20 @@ func TestChanceNoticesOnlyAClearChange(t *testing.T) {
 		}
 	}
 }
+
+func TestRefusedRetriesAreNoChance(t *testing.T) {
+	for retries, futile := range map[float64]bool{0.3: true, 0.8: false} {
+		var f Futility
+		dice := rand.New(rand.NewPCG(1, 2))
+		for i := range 300 {
+			f.NoteTimes(time.Second, time.Second/2)
+			f.Note(i%2 == 0, i%4 < 2)
+			f.NoteLone(true, time.Unix(int64(i+1), 0))
+			f.NoteTry(dice.Float64() < 0.3, false)
+			f.NoteTry(dice.Float64() < retries, true)
+		}
+		if f.IsShown() != futile {
+			t.Errorf("with %v of the retries refused, futile is %v", retries, !futile)
+		}
+	}
+}
