@@ -14,12 +14,12 @@ const believedAfter = 4
 const limitWait = 12 * time.Second
 
 // belief gives the pages that get only 429s a pause, before their URLs are blamed. All addresses may reach a slow limit together, and a canary
-// request may miss a limit on one route. It is no hold: the requests for other URLs go on. The tests of slowlimit_test.go in
-// internal/tests/yield fail without it.
+// request may miss a limit on one route, or on the pages that a cache lacks. It is no hold: the requests for other URLs go on. The tests of
+// slowlimit_test.go in internal/tests/yield fail without it.
 type belief struct {
 	until time.Time // the end of the latest pause
 	next  time.Time // when a URL that has waited may be tried
-	since int       // the number of the last attempt at the site before it
+	since int       // the number of the last attempt at the site before it, or 0 if pages were arriving
 	state beliefState
 }
 
@@ -30,7 +30,7 @@ const (
 	believing beliefState = iota
 	// awaiting holds from the start of a pause, because the clients may not wait for its end, until a URL that has waited has its answer.
 	awaiting
-	refuted // such a URL was refused after the pause
+	refuted // such a URL was refused after the pause, and URLs have been blamed ever since
 )
 
 func (b beliefState) String() string {
@@ -69,21 +69,27 @@ func (s *site) pauseLimited(refusals []*refusal, now time.Time) bool {
 	return true
 }
 
-// believe takes a refusal outside of a hold, and reports whether its request waits. Any URL joins a pause until the site serves a page.
-// attempts are those of the request, because many may poll one URL.
+// believe takes a refusal outside of a hold, and reports whether its request waits. attempts are those of the request, because many may
+// poll one URL. Any URL joins a pause that has begun without pages, until the site serves one.
 func (s *site) believe(r *refusal, attempts int, now time.Time) bool {
 	if !r.isBelievable() {
 		return false
 	}
 	own := slices.DeleteFunc(slices.Clone(s.refusals), func(other *refusal) bool { return other.url != r.url || !other.isBelievable() || other.isCleared() })
-	due := min(len(own), attempts) >= believedAfter && own[len(own)-2].number[ofSite] > s.served
+	often := min(len(own), attempts) >= believedAfter
+	withoutPages := often && own[len(own)-2].number[ofSite] > s.served
+	due := withoutPages || often && s.badURLs
 	if now.Before(s.belief.until) && !s.needsNoPause() {
 		if due || s.served <= s.belief.since {
 			r.wait = waiting
 		}
 		return r.wait == waiting
 	}
-	return due && s.pauseLimited(own, now)
+	began := due && s.pauseLimited(own, now)
+	if began && !withoutPages {
+		s.belief.since = 0
+	}
+	return began
 }
 
 // hasWaited reports whether a URL was given a pause, and has not been served since.
@@ -105,11 +111,9 @@ func (s *site) pauseLeft(url digest, now time.Time) time.Duration {
 	return left
 }
 
-// needsNoPause reports whether a limit was confirmed since the pause began, so that the pace takes its place, or whether the site has served so
-// many other URLs that waiting only keeps workers from more.
+// needsNoPause reports whether a limit was confirmed since the pause began, so that the pace takes its place.
 func (s *site) needsNoPause() bool {
-	const pages = maxPages / 4
-	return s.slowdown.confirmedAt.After(s.belief.until.Add(-limitWait)) || (len(s.pages) >= pages && s.pages[len(s.pages)-pages].number > s.belief.since)
+	return s.slowdown.confirmedAt.After(s.belief.until.Add(-limitWait))
 }
 
 // refutes reports whether a refusal is the first to show that the pause has not helped.

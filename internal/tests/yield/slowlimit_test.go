@@ -47,6 +47,23 @@ func TestFirstPagesWaitForTheNextWindow(t *testing.T) {
 	}
 }
 
+// The site serves its other pages at any pace, so that those which a cache lacks look like bad URLs.
+func TestLimitOnCacheMissesLosesFewPages(t *testing.T) {
+	testenv.Simulation(t)
+	economize(t)
+	for _, share := range []float64{0.2, 0.3} {
+		l := perSecond(0.25).refusedBy(refuse(429)).of(func(r *request) bool { return isDocument(r) && r.fate("miss") < share })
+		var sum result
+		for _, r := range nearby(l, 3, 12, time.Second/2).with(func(c *crawl) { c.length = 60 }).overSeeds(t, 10) {
+			sum.pages += r.pages
+			sum.lost += r.lost
+		}
+		if sum.lost > sum.pages*3/100 {
+			t.Errorf("with misses of %v, ten crawls get %d pages and lose %d", share, sum.pages, sum.lost)
+		}
+	}
+}
+
 // The price of that is one pause for the first such URL, and none for the requests that the site serves.
 func TestURLsThatAlwaysGet429CostOnePause(t *testing.T) {
 	testenv.Simulation(t)
