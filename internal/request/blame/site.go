@@ -179,7 +179,8 @@ func (s *site) confirmAll(cluster []*refusal, evidence string) []Refusal {
 	cluster = slices.DeleteFunc(slices.Clone(cluster), func(r *refusal) bool {
 		return r.isOfAddress() || (limited && r.Kind == classify.Forbidden && !r.isCleared()) // a private URL amid the 429s of a limit
 	})
-	// If a slowdown has helped before, only the first refusal is unproven, unless that would leave no record of the site's chance.
+	s.slowdown.begin(cluster, &s.tally, s.log, evidence)
+	// At a proven limit, only the first refusal is unproven, unless that would leave no record of the site's chance.
 	trusted := s.slowdown.state == limitProven && len(cluster) < maxRefusals
 	var unproven []*refusal
 	for i, r := range cluster {
@@ -190,7 +191,6 @@ func (s *site) confirmAll(cluster []*refusal, evidence string) []Refusal {
 			r.previous = cluster[i-1].number[ofSite]
 		}
 	}
-	s.slowdown.begin(cluster, &s.tally, s.log, evidence)
 	s.settled = s.attempts
 	reports := s.confirm(cluster)
 	for _, r := range unproven {

@@ -1,6 +1,7 @@
 package blame
 
 import (
+	"cmp"
 	"math"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 //
 //	from            to              when
 //	noLimit         limitSuspected  a cluster of the whole site is confirmed, which slows the crawl
+//	noLimit         limitProven     that cluster has the site's first refusals, after many pages
 //	limitSuspected  limitProven     far fewer refusals have followed the last cluster
 //	any             noLimit         chance explains the refusals
 type limitState int
@@ -36,6 +38,7 @@ type slowdown struct {
 	confirmed    int // the number of the last attempt that was sent at the pace before it
 	unprovenFrom int // the number at which it begins, until review has a result
 
+	firstRefusal    int           // the number of the site's first, or 0
 	hadOutage       bool          // the site has refused all requests of a hold
 	interval        time.Duration // at which the last refusal has come
 	initialInterval time.Duration // that before any slowdown, which is a rule's or was learned elsewhere
@@ -58,8 +61,9 @@ func (d *slowdown) sensitivity() limit.Doubt {
 	return limit.Slight
 }
 
-// noteRefusal takes the interval at which a request was refused.
-func (d *slowdown) noteRefusal(interval time.Duration) {
+// noteRefusal takes the number of a refused attempt at the site, and its interval.
+func (d *slowdown) noteRefusal(number int, interval time.Duration) {
+	d.firstRefusal = cmp.Or(d.firstRefusal, number)
 	d.interval = interval
 	if d.isUntried() {
 		d.initialInterval = interval
@@ -73,6 +77,11 @@ func (d *slowdown) begin(cluster []*refusal, t *tally, log decision.Recorder, ev
 	}
 	if len(cluster) > 0 && (d.unprovenFrom == 0 || t.served > d.confirmed) {
 		d.unprovenFrom = cluster[0].number[ofSite]
+	}
+	// A large burst hides how slow its limit is, so the first slowdown falls short. The pages of the burst have shown that the further refusals are no
+	// chance. TestLargeBurstKeepsFewRefusals of internal/tests/yield fails without this.
+	if len(cluster) > 0 && d.firstRefusal > maxPages && cluster[0].number[ofSite] < d.firstRefusal+maxPages {
+		d.state = limitProven
 	}
 	d.state = max(d.state, limitSuspected)
 	d.confirmed = t.attempts
@@ -110,5 +119,5 @@ func (d *slowdown) review(t *tally, log decision.Recorder) {
 	}
 }
 
-// forget returns to noLimit. What it knows about the proxies stays.
-func (d *slowdown) forget() { *d = slowdown{drops: d.drops} }
+// forget returns to noLimit. What it knows about the proxies and the first refusal stays.
+func (d *slowdown) forget() { *d = slowdown{drops: d.drops, firstRefusal: d.firstRefusal} }

@@ -11,21 +11,26 @@ import (
 // slower. '~' finds that they are chance.
 func TestLimitStates(t *testing.T) {
 	const pages = "........................................"
+	const noisy = "x" + pages
 	for name, test := range map[string]struct {
 		history  string
 		rule     time.Duration
 		state    limitState
 		hasLimit bool
 	}{
-		"no cluster":                {pages + "x.x" + pages, 0, noLimit, false},
-		"a cluster":                 {pages + "xxxxxx!x.", 0, limitSuspected, false},
-		"the refusals end":          {pages + "xxxxxx!" + pages, 0, limitProven, false},
-		"a refusal at the new pace": {pages + "xxxxxx!" + pages + "x", 0, limitProven, true},
-		"a further cluster":         {pages + "xxxxxx!" + pages + "xx!", 0, limitProven, true},
-		"the refusals go on":        {pages + "xxxxxx!x.xx.x.xx.x.xx.x.xx.x.xx.xx." + pages + pages, 0, limitSuspected, false},
-		"an outage":                 {pages + "xxxxxxo.x", time.Second, noLimit, true},
-		"only the pace of a rule":   {pages + "xxxxxxo.", time.Second, noLimit, false},
-		"chance":                    {pages + "xxxxxx!" + pages + "xxo~x", 0, noLimit, false},
+		"no cluster":                     {pages + "x.x" + pages, 0, noLimit, false},
+		"a cluster":                      {noisy + "xxxxxx!x.", 0, limitSuspected, false},
+		"a cluster after only pages":     {pages + "xxxxxx!x.", 0, limitProven, true},
+		"a cluster at the start":         {"....xxxxxx!x.", 0, limitSuspected, false},
+		"a cluster long after a refusal": {pages + noisy + "xxxxxx!x.", 0, limitSuspected, false},
+		"a cluster after chance":         {pages + "xxxxxx!~" + pages + "xxxxxx!x.", 0, limitSuspected, false},
+		"the refusals end":               {noisy + "xxxxxx!" + pages, 0, limitProven, false},
+		"a refusal at the new pace":      {noisy + "xxxxxx!" + pages + "x", 0, limitProven, true},
+		"a further cluster":              {noisy + "xxxxxx!" + pages + "xx!", 0, limitProven, true},
+		"the refusals go on":             {noisy + "xxxxxx!x.xx.x.xx.x.xx.x.xx.x.xx.xx." + pages + pages, 0, limitSuspected, false},
+		"an outage":                      {noisy + "xxxxxxo.x", time.Second, noLimit, true},
+		"only the pace of a rule":        {noisy + "xxxxxxo.", time.Second, noLimit, false},
+		"chance":                         {noisy + "xxxxxx!" + pages + "xxo~x", 0, noLimit, false},
 	} {
 		if d := slowdownAfter(test.history, test.rule); d.state != test.state || d.hasLimit() != test.hasLimit {
 			t.Errorf("%s: got state %d and hasLimit %v, want %d and %v", name, d.state, d.hasLimit(), test.state, test.hasLimit)
@@ -44,9 +49,9 @@ func slowdownAfter(history string, interval time.Duration) *slowdown {
 		case 'x':
 			site.attempts++
 			site.add(&refusal{number: Number{ofSite: site.attempts}, state: provisional}, ofSite, maxRefusals)
-			d.noteRefusal(interval)
+			d.noteRefusal(site.attempts, interval)
 		case '!':
-			d.begin(site.refusals, site, log, "")
+			d.begin(site.series(ofSite), site, log, "")
 			interval += time.Second
 		case 'o':
 			d.hadOutage = true
