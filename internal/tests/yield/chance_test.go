@@ -99,3 +99,19 @@ func TestPaceNoneObeysRetryAfter(t *testing.T) {
 		}
 	}
 }
+
+func TestPaceNoneOutlastsURLsThatAskForLong(t *testing.T) {
+	testenv.Simulation(t)
+	economize(t)
+	for _, status := range []int{403, 429, 503} {
+		long := refuse(status, "Retry-After", "600")
+		c := badURLs(0.05, 1, long).with(func(c *crawl) { c.pace, c.proxies, c.workers, c.once, c.length, c.seed = "none", 6, 1, true, 100, 1 })
+		if both := compare(t, c); both.ratio() < 0.8 || both.ours.lost > 0 {
+			t.Errorf("status %d for some URLs: %v", status, both)
+		}
+		c = c.with(func(c *crawl) { c.answers, c.hopeless = when(func(r *request) bool { return r.from < 2 }, long), nil })
+		if r := c.through(t, withFleet); r.refusals > 2*3 || r.lost > 0 {
+			t.Errorf("status %d for two addresses: %d refusals, and %d lost pages", status, r.refusals, r.lost)
+		}
+	}
+}
