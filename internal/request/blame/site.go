@@ -47,12 +47,13 @@ type address struct {
 	proxy           string
 	bans            *bans         // of its site
 	lastPage        int           // the number at the site of its latest page
+	refusedSince    time.Time     // the start of its latest series, whose first refusals the tally may have dropped
 	turn            int           // the value of steering.turns at its last turn
 	reported        bool          // a refusal was confirmed, and no later attempt was served
 	refusedCanary   bool          // its latest canary request was refused, and no page has followed
 	dropped         bool          // its latest attempt has ended without an answer
 	usual           time.Duration // 0 while unknown
-	run             int           // its refusals in a row, including those by chance
+	run             int           // its refusals in a row, including those by chance; see also doubtedWaits
 	answers, slowed limit.Sample  // its latest ones, and those during a clear slowdown
 	blockPages      int           // suspected ones in a row
 }
