@@ -28,8 +28,8 @@ const (
 // target is the name of the shop on the status page.
 const target = "demo-shop"
 
-// patience ends both crawls on a machine that is too busy.
-const patience = 35 * time.Second
+// patience ends both crawls if something hangs. They take under half a minute, and a busy machine must not cut them short.
+const patience = 5 * time.Minute
 
 func main() {
 	if err := run(os.Args[1:]); err != nil {
