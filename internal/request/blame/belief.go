@@ -78,7 +78,8 @@ func (s *site) believe(r *refusal, attempts int, now time.Time) bool {
 	own := slices.DeleteFunc(slices.Clone(s.refusals), func(other *refusal) bool { return other.url != r.url || !other.isBelievable() || other.isCleared() })
 	often := min(len(own), attempts) >= believedAfter
 	withoutPages := often && own[len(own)-2].number[ofSite] > s.served
-	due := withoutPages || often && s.badURLs
+	unexplained := len(own) - sampleOf(own, ofSite, (*refusal).isReported).Refusals // the others use up no retry
+	due := withoutPages || often && s.badURLs && unexplained >= believedAfter
 	if now.Before(s.belief.until) && !s.needsNoPause() {
 		if due || s.served <= s.belief.since {
 			r.wait = waiting
