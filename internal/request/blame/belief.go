@@ -17,10 +17,10 @@ const limitWait = 12 * time.Second
 // request may miss a limit on one route, or on the pages that a cache lacks. It is no hold: the requests for other URLs go on. The tests of
 // slowlimit_test.go in internal/tests/yield fail without it.
 type belief struct {
-	until time.Time // the end of the latest pause
-	next  time.Time // when a URL that has waited may be tried
-	since int       // the number of the last attempt at the site before it, or 0 if pages were arriving
-	state beliefState
+	began, until time.Time // the latest pause
+	next         time.Time // when a URL that has waited may be tried
+	since        int       // the number of the last attempt at the site before it, or 0 if pages were arriving
+	state        beliefState
 }
 
 // beliefState keeps a site whose URLs always answer 429 from a second pause.
@@ -30,7 +30,7 @@ const (
 	believing beliefState = iota
 	// awaiting holds from the start of a pause, because the clients may not wait for its end, until a URL that has waited has its answer.
 	awaiting
-	refuted // such a URL was refused after the pause, and URLs have been blamed ever since
+	refuted // such a URL was refused after the pause
 )
 
 func (b beliefState) String() string {
@@ -44,7 +44,7 @@ func (s *site) setBelief(to beliefState, why decision.Reason, now time.Time) {
 	case believing:
 		s.belief = belief{}
 	case awaiting:
-		s.belief = belief{until: now.Add(limitWait), next: now.Add(limitWait), since: s.attempts, state: awaiting}
+		s.belief = belief{began: now, until: now.Add(limitWait), next: now.Add(limitWait), since: s.attempts, state: awaiting}
 	case refuted:
 		s.belief.state = refuted
 	}
@@ -89,6 +89,7 @@ func (s *site) believe(r *refusal, attempts int, now time.Time) bool {
 	began := due && s.pauseLimited(own, now)
 	if began && !withoutPages {
 		s.belief.since = 0
+		s.belief.until = now.Add(limitWait * 4 / 3) // other requests may take the token of the first URL that returns
 	}
 	return began
 }
@@ -114,7 +115,7 @@ func (s *site) pauseLeft(url digest, now time.Time) time.Duration {
 
 // needsNoPause reports whether a limit was confirmed since the pause began, so that the pace takes its place.
 func (s *site) needsNoPause() bool {
-	return s.slowdown.confirmedAt.After(s.belief.until.Add(-limitWait))
+	return s.slowdown.confirmedAt.After(s.belief.began)
 }
 
 // refutes reports whether a refusal is the first to show that the pause has not helped.

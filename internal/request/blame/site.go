@@ -116,15 +116,10 @@ func (s *site) clear(url digest) (cleared []*refusal) {
 	return cleared
 }
 
-// reviewBadURLs forgets that the site has bad URLs if no refusal is blamed on one any more. Its 429s may then earn another pause.
+// reviewBadURLs forgets that the site has bad URLs if no refusal is blamed on one any more.
 func (s *site) reviewBadURLs() {
-	if !s.badURLs || slices.ContainsFunc(s.refusals, func(r *refusal) bool { return r.ofURL == urlBlamed && !r.isReported() }) {
-		return
-	}
-	why := decision.Because("the blamed URLs have worked, or their refusals have another cause")
-	s.setBadURLs(false, why)
-	if s.belief.state == refuted {
-		s.setBelief(believing, why, time.Now())
+	if s.badURLs && !slices.ContainsFunc(s.refusals, func(r *refusal) bool { return r.ofURL == urlBlamed && !r.isReported() }) {
+		s.setBadURLs(false, decision.Because("the blamed URLs have worked, or their refusals have another cause"))
 	}
 }
 
