@@ -14,7 +14,7 @@ const believedAfter = 4
 const limitWait = 12 * time.Second
 
 // belief gives the pages that get only 429s a pause, before their URLs are blamed. All addresses may reach a slow limit together, and a canary
-// request may miss a limit on one route, or on the pages that a cache lacks. It is no hold: the requests for other URLs go on. The tests of
+// request may miss a limit on one route, or on the pages that a cache lacks. It is no hold: the workers of other URLs go on. The tests of
 // slowlimit_test.go in internal/tests/yield fail without it.
 type belief struct {
 	began, until time.Time // the latest pause
@@ -79,7 +79,8 @@ func (s *site) believe(r *refusal, attempts int, now time.Time) bool {
 	often := min(len(own), attempts) >= believedAfter
 	withoutPages := often && own[len(own)-2].number[ofSite] > s.served
 	unexplained := len(own) - sampleOf(own, ofSite, (*refusal).isReported).Refusals // the others use up no retry
-	due := withoutPages || often && s.badURLs && unexplained >= believedAfter
+	mayPass := s.badURLs && s.totals.cleared[r.Kind] > 0                            // some URLs have worked after their 429s
+	due := withoutPages || often && mayPass && unexplained >= believedAfter
 	if now.Before(s.belief.until) && !s.needsNoPause() {
 		if due || s.served <= s.belief.since {
 			r.wait = waiting

@@ -25,6 +25,7 @@ type site struct {
 	reopened   int           // the value of attempts when a page has last ended its hold
 	asked      time.Duration // the longest Retry-After of late that was not that of a URL
 	totals     totals
+	longWaits  int  // the requests in a row that have got a long Retry-After under [lease.PaceNone]
 	waitHelped bool // it has served a URL long after refusing it
 	badURLs    bool // a refusal is blamed on its URL, and no page has shown that to be wrong
 
@@ -47,13 +48,12 @@ type address struct {
 	proxy           string
 	bans            *bans         // of its site
 	lastPage        int           // the number at the site of its latest page
-	refusedSince    time.Time     // the start of its latest series, whose first refusals the tally may have dropped
 	turn            int           // the value of steering.turns at its last turn
 	reported        bool          // a refusal was confirmed, and no later attempt was served
 	refusedCanary   bool          // its latest canary request was refused, and no page has followed
 	dropped         bool          // its latest attempt has ended without an answer
 	usual           time.Duration // 0 while unknown
-	run             int           // its refusals in a row, including those by chance; see also doubtedWaits
+	run             int           // its refusals in a row, including those by chance
 	answers, slowed limit.Sample  // its latest ones, and those during a clear slowdown
 	blockPages      int           // suspected ones in a row
 }

@@ -78,8 +78,8 @@ func (d *slowdown) begin(cluster []*refusal, t *tally, log decision.Recorder, ev
 	if len(cluster) > 0 && (d.unprovenFrom == 0 || t.served > d.confirmed) {
 		d.unprovenFrom = cluster[0].number[ofSite]
 	}
-	// A large burst hides how slow its limit is, so the first slowdown falls short. The pages of the burst have shown that the further refusals are no
-	// chance. TestLargeBurstKeepsFewRefusals of internal/tests/yield fails without this.
+	// A large burst hides how slow its limit is, so the first slowdown falls short. After so many pages, the further refusals are unlikely to be
+	// chance; if they are, the test for chance finds that. TestLargeBurstKeepsFewRefusals of internal/tests/yield fails without this.
 	if len(cluster) > 0 && d.firstRefusal > maxPages && cluster[0].number[ofSite] < d.firstRefusal+maxPages {
 		d.state = limitProven
 	}

@@ -50,10 +50,11 @@ type Visit struct {
 	asset       bool
 	unpaced     bool // its target has [lease.PaceNone]
 	once        bool
-	begun       int      // the attempts
-	firstNumber int      // of those, at the site
-	byChance    int      // the refusals that chance explains
-	lone        loneness // of the latest answer
+	begun       int       // the attempts
+	firstNumber int       // of those, at the site
+	byChance    int       // the refusals that chance explains
+	lone        loneness  // of the latest answer
+	doubted     []Refusal // see doubtsWait
 	site        *site
 	who         *caller       // what the site has answered its caller
 	underWay    int           // the attempts that have begun, and are not weighed yet
@@ -275,6 +276,13 @@ func (v *Visit) HasServed() bool {
 	now := v.lock()
 	defer v.unlock()
 	return v.h.hosts.get(v.host^v.target.id, now)
+}
+
+// HasOtherTargets reports whether another target has served the client lately.
+func (v *Visit) HasOtherTargets() bool {
+	now := v.lock()
+	defer v.unlock()
+	return now.Sub(fetch(&v.h.clients, v.client, now).servedBesides(v.target.id)) < urlMemory
 }
 
 // Usual returns the time that the site usually takes for a page, or 0 if that is unknown.

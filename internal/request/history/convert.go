@@ -138,11 +138,13 @@ func decodeVerdict(v protocol.Verdict) Verdict {
 func encodeRetryAdvice(a RetryAdvice) protocol.RetryAdvice {
 	return protocol.RetryAdvice{
 		HasServed: a.HasServed, Budget: int(a.Budget), Bars: convertAll(a.Bars, encodeBar), QuotaReset: a.QuotaReset, Usual: a.Usual, NewSession: a.NewSession,
+		HasOtherTargets: a.HasOtherTargets,
 	}
 }
 
 func decodeRetryAdvice(a protocol.RetryAdvice) RetryAdvice {
 	return RetryAdvice{
 		HasServed: a.HasServed, Budget: blame.Budget(a.Budget), Bars: convertAll(a.Bars, decodeBar), QuotaReset: a.QuotaReset, Usual: a.Usual, NewSession: a.NewSession,
+		HasOtherTargets: a.HasOtherTargets,
 	}
 }

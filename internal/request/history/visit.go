@@ -122,11 +122,12 @@ type Reported struct {
 
 // RetryAdvice is the data from which a route decides on a retry. The fields are results of the methods of [blame.Visit].
 type RetryAdvice struct {
-	HasServed  bool
-	Budget     blame.Budget
-	Bars       []blame.Bar
-	QuotaReset time.Duration
-	Usual      time.Duration
+	HasServed       bool
+	Budget          blame.Budget
+	Bars            []blame.Bar
+	QuotaReset      time.Duration
+	Usual           time.Duration
+	HasOtherTargets bool
 	// NewSession is the result of HasNewSession in [shared.VisitStore], for the last attempt.
 	NewSession bool
 }

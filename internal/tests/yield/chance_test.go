@@ -109,8 +109,10 @@ func TestPaceNoneOutlastsURLsThatAskForLong(t *testing.T) {
 		if both := compare(t, c); both.ratio() < 0.8 || both.ours.lost > 0 {
 			t.Errorf("status %d for some URLs: %v", status, both)
 		}
-		c = c.with(func(c *crawl) { c.answers, c.hopeless = when(func(r *request) bool { return r.from < 2 }, long), nil })
-		if r := c.through(t, withFleet); r.refusals > 2*3 || r.lost > 0 {
+		c = c.with(func(c *crawl) {
+			c.answers, c.hopeless = when(func(r *request) bool { return r.from < 2 && r.at > seconds(20) }, long), nil
+		})
+		if r := c.through(t, withFleet); r.refusals > 2*2 || r.lost > 0 {
 			t.Errorf("status %d for two addresses: %d refusals, and %d lost pages", status, r.refusals, r.lost)
 		}
 	}

@@ -64,7 +64,18 @@ func TestLimitOnCacheMissesLosesFewPages(t *testing.T) {
 	}
 }
 
-// The price of that is one pause for the first such URL, and none for the requests that the site serves.
+// A site that has never served a URL after its 429 shows no such limit.
+func TestURLsThatAlwaysGet429DoNotStopABusyCrawl(t *testing.T) {
+	testenv.Simulation(t)
+	economize(t)
+	for i, r := range badURLs(0.1, 1, refuse(429)).with(func(c *crawl) { c.once, c.length = true, 40 }).overSeeds(t, 3) {
+		if r.stall > seconds(4) {
+			t.Errorf("seed %d: no page arrives for %v", i+1, r.stall)
+		}
+	}
+}
+
+// The price of waiting is one pause for the first such URL, and none for the requests that the site serves.
 func TestURLsThatAlwaysGet429CostOnePause(t *testing.T) {
 	testenv.Simulation(t)
 	economize(t)

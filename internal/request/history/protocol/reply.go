@@ -76,10 +76,11 @@ type Reported struct {
 
 // RetryAdvice answers Event.Retrying.
 type RetryAdvice struct {
-	HasServed  bool          `json:"HasServed"`
-	Budget     int           `json:"Budget"`
-	Bars       []Bar         `json:"Bars"`
-	QuotaReset time.Duration `json:"QuotaReset"`
-	Usual      time.Duration `json:"Usual,omitzero"`
-	NewSession bool          `json:"NewSession,omitzero"`
+	HasServed       bool          `json:"HasServed"`
+	Budget          int           `json:"Budget"`
+	Bars            []Bar         `json:"Bars"`
+	QuotaReset      time.Duration `json:"QuotaReset"`
+	Usual           time.Duration `json:"Usual,omitzero"`
+	NewSession      bool          `json:"NewSession,omitzero"`
+	HasOtherTargets bool          `json:"HasOtherTargets,omitzero"`
 }
