@@ -45,7 +45,7 @@ func (v *Visit) weighUnpaced(a Answer, now time.Time) Verdict {
 // doubtsWait counts a long Retry-After, and reports whether it holds for the address only once another has served the URL. The retries of a few
 // URLs would otherwise cool every proxy. TestPaceNoneOutlastsURLsThatAskForLong of internal/tests/yield fails without it.
 func (v *Visit) doubtsWait(a Answer) bool {
-	if !a.Kind.Refuses() || !v.isInferred(a) || v.Session || v.once {
+	if !a.Kind.Refuses() || !v.isInferred(a) || v.Session || v.once || a.Final {
 		return false
 	}
 	if v.begun == 1 {

@@ -47,19 +47,16 @@ func TestFirstPagesWaitForTheNextWindow(t *testing.T) {
 	}
 }
 
-// The site serves its other pages at any pace, so that those which a cache lacks look like bad URLs.
+// The site serves its other pages at any pace, so that those which a cache lacks look like bad URLs. In a few runs, other requests take all
+// tokens after the wait.
 func TestLimitOnCacheMissesLosesFewPages(t *testing.T) {
 	testenv.Simulation(t)
 	economize(t)
 	for _, share := range []float64{0.2, 0.3} {
 		l := perSecond(0.25).refusedBy(refuse(429)).of(func(r *request) bool { return isDocument(r) && r.fate("miss") < share })
-		var sum result
-		for _, r := range nearby(l, 3, 12, time.Second/2).with(func(c *crawl) { c.length = 60 }).overSeeds(t, 10) {
-			sum.pages += r.pages
-			sum.lost += r.lost
-		}
-		if sum.lost > sum.pages*3/100 {
-			t.Errorf("with misses of %v, ten crawls get %d pages and lose %d", share, sum.pages, sum.lost)
+		all := nearby(l, 3, 12, time.Second/2).with(func(c *crawl) { c.length = 60 }).overSeeds(t, 10)
+		if lossy := slices.DeleteFunc(all, func(r result) bool { return r.lost <= r.pages/50 }); len(lossy) > 1 {
+			t.Errorf("with misses of %v, these of ten crawls lose over 2 %% of their pages: %+v", share, lossy)
 		}
 	}
 }
