@@ -5,7 +5,7 @@ KILLTEST = KILLS=$(or $(KILLS),500) $(SLOWTEST) -race
 # The argument is the default of WALK. The race detector would keep memory for each history. Heaps are small, so GOGC saves time.
 WALKTEST = WALK=$(or $(WALK),$(1)) GOGC=400 CGO_ENABLED=0 $(SLOWTEST) -trimpath
 
-SLOW = slow-mutants slow-walk slow-sweeps slow-controller slow-pools slow-lanes slow-leases slow-hosts slow-sessions slow-tables slow-files slow-crashes slow-kills slow-gcp \
+SLOW = slow-mutants slow-walk slow-rivals slow-sweeps slow-controller slow-pools slow-lanes slow-leases slow-hosts slow-sessions slow-tables slow-files slow-crashes slow-kills slow-gcp \
 	slow-backends slow-lease-kills slow-valkey slow-leaders slow-outages slow-vms slow-kvm slow-kvm2 slow-guest slow-backend-guests \
 	slow-release slow-operator slow-newest slow-crawlee slow-browsers slow-scale
 .PHONY: $(SLOW) list-slow
@@ -16,6 +16,9 @@ list-slow:
 
 slow-walk:
 	$(call WALKTEST,20000) -run '^Test(Innocent)$$' ./internal/tests/walk
+
+slow-rivals:
+	$(call WALKTEST,5000) -run '^Test(Rivals)$$' ./internal/tests/walk
 
 slow-sweeps:
 	$(call WALKTEST,20000) -run '^Test(Swept|LocalOverRestarts)$$' ./internal/tests/walk

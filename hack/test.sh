@@ -207,7 +207,7 @@ test-backends)
 	withDetector
 	await
 	simulate LongSimulation
-	WALK=300 plain "more histories" -run 'Innocent|Swept|OverRestarts' ./internal/tests/walk
+	WALK=300 plain "more histories" -run 'Innocent|Rivals|Swept|OverRestarts' ./internal/tests/walk
 	;;
 esac
 slowest

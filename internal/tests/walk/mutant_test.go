@@ -93,7 +93,7 @@ type detector struct {
 }
 
 func reconcilerWalk(kind string) detector {
-	return detector{".", "^TestInnocent$/" + subtest(kind), `seed \d+: map\[.*`}
+	return detector{".", "^Test(Innocent|Rivals)$/" + subtest(kind), `seed \d+: map\[.*`}
 }
 
 func sweeperWalk(kind string) detector {

@@ -86,8 +86,21 @@ func run(t *testing.T, seed uint64, s setting, hasher *reconcile.Hasher, trace f
 
 func TestInnocent(t *testing.T) {
 	testenv.Simulation(t)
+	walkInnocent(t, false)
+}
+
+// TestRivals has the kinds with a second installation or a lost state, whose histories take the longest.
+func TestRivals(t *testing.T) {
+	testenv.Simulation(t)
+	walkInnocent(t, true)
+}
+
+func walkInnocent(t *testing.T, rivals bool) {
 	hasher := reconcile.NewHasher(fleetID)
 	for name, s := range innocent {
+		if (s.rival != "" || s.loses) != rivals {
+			continue
+		}
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			sum, seeds := tally{}, histories()
