@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/decision"
-	"github.com/proxyfleet/fleet/internal/request/classify"
 )
 
 // believedAfter is how many 429s of one URL earn it a pause. With the default retries, the last of them would lose the page.
@@ -77,8 +76,9 @@ func (s *site) believe(r *refusal, attempts int, now time.Time) bool {
 		return false
 	}
 	own := slices.DeleteFunc(slices.Clone(s.refusals), func(other *refusal) bool { return other.url != r.url || !other.isBelievable() || other.isCleared() })
-	withoutPages := min(len(own), attempts) >= believedAfter && own[len(own)-2].number[ofSite] > s.served
-	due := withoutPages || s.mayPassLater(own, attempts)
+	often := min(len(own)-sampleOf(own, ofSite, (*refusal).isReported).Refusals, attempts) >= believedAfter // a reported refusal uses up no retry
+	withoutPages := often && own[len(own)-2].number[ofSite] > s.served
+	due := withoutPages || often && s.badURLs && s.totals.cleared[r.Kind] > 0 // other URLs have worked after their 429s
 	if now.Before(s.belief.until) && !s.needsNoPause() {
 		if due || s.served <= s.belief.since {
 			r.wait = waiting
@@ -91,13 +91,6 @@ func (s *site) believe(r *refusal, attempts int, now time.Time) bool {
 		s.belief.until = now.Add(limitWait * 4 / 3) // other requests may take the token of the first URL that returns
 	}
 	return began
-}
-
-// mayPassLater reports whether a URL is about to be given up for its 429s, at a site that has served others after theirs. A reported refusal uses up no
-// retry.
-func (s *site) mayPassLater(own []*refusal, attempts int) bool {
-	unreported := len(own) - sampleOf(own, ofSite, (*refusal).isReported).Refusals
-	return s.badURLs && s.totals.cleared[classify.Limited] > 0 && min(unreported, attempts) >= believedAfter
 }
 
 // hasWaited reports whether a URL was given a pause, and has not been served since.
