@@ -18,6 +18,10 @@ type pendingCreate struct {
 	permitted    time.Time
 }
 
+func (c pendingCreate) hasAppeared(m *proxy.Proxy) bool {
+	return m.Status.Instance.Incarnation != "" && m.Status.Instance.Incarnation != c.former
+}
+
 // pendingCreates holds the pending creates of all pools. A restart loses them, along with the permissions of the reconciler. The zero value
 // is ready.
 type pendingCreates struct {
@@ -69,7 +73,7 @@ func (c *Controller) countLateCreates(ctx context.Context, pool proxy.Key, membe
 		case err != nil && slices.Contains(members, create.member): // the cache may lack it
 		case err != nil || m.UID != create.uid:
 			ended = append(ended, create)
-		case m.Status.Instance.Incarnation != "" && m.Status.Instance.Incarnation != create.former:
+		case create.hasAppeared(m):
 			ended = append(ended, create)
 			if countsUntil(create.permitted) != countsUntil(now) {
 				late = append(late, create.permitted)

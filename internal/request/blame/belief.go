@@ -76,9 +76,7 @@ func (s *site) believe(r *refusal, attempts int, now time.Time) bool {
 		return false
 	}
 	own := slices.DeleteFunc(slices.Clone(s.refusals), func(other *refusal) bool { return other.url != r.url || !other.isBelievable() || other.isCleared() })
-	often := min(len(own)-sampleOf(own, ofSite, (*refusal).isReported).Refusals, attempts) >= believedAfter // a reported refusal uses up no retry
-	withoutPages := often && own[len(own)-2].number[ofSite] > s.served
-	due := withoutPages || often && s.badURLs && s.totals.cleared[r.Kind] > 0 // other URLs have worked after their 429s
+	due, withoutPages := s.earnsPause(own, attempts)
 	if now.Before(s.belief.until) && !s.needsNoPause() {
 		if due || s.served <= s.belief.since {
 			r.wait = waiting
@@ -91,6 +89,17 @@ func (s *site) believe(r *refusal, attempts int, now time.Time) bool {
 		s.belief.until = now.Add(limitWait * 4 / 3) // other requests may take the token of the first URL that returns
 	}
 	return began
+}
+
+// earnsPause reports whether the 429s of one URL earn it a pause, and whether no page has arrived beside the latest. Beside pages, the site must
+// have served other URLs after their 429s.
+func (s *site) earnsPause(own []*refusal, attempts int) (due, withoutPages bool) {
+	unreported := len(own) - sampleOf(own, ofSite, (*refusal).isReported).Refusals // the others use up no retry
+	if min(unreported, attempts) < believedAfter {
+		return false, false
+	}
+	withoutPages = own[len(own)-2].number[ofSite] > s.served
+	return withoutPages || s.badURLs && s.totals.cleared[own[0].Kind] > 0, withoutPages
 }
 
 // hasWaited reports whether a URL was given a pause, and has not been served since.
