@@ -74,25 +74,40 @@ func (*single) Addr() net.Addr { return &net.TCPAddr{} }
 func (g *Gateway) serveHTTP2(w http.ResponseWriter, r *http.Request) {
 	in := clientOf(r).inspected
 	s := stream{w, http.NewResponseController(w)}
-	if r.ContentLength != 0 {
-		body, err := in.uploads.reserve(r)
-		if err != nil {
-			s.discardUpload(r.Body)
-			g.refuseRequest(s, r, in.user.rejected(err, in.site().String(), false))
-			return
-		}
-		defer body.release()
-		if in.java { // other clients may stop at the response
-			defer s.discardUpload(body)
-		}
-	}
-	slot := g.streamSlot(r.Context(), in)
-	if slot == nil {
+	if r.ContentLength == 0 {
+		g.serveStream(s, r, upload{})
 		return
 	}
-	defer func() { <-slot }()
+	u, err := g.admitUpload(s, r, &in.uploads)
+	if err != nil {
+		s.discardUpload(r.Body)
+		g.refuseRequest(s, r, in.user.rejected(err, in.site().String(), false))
+		return
+	}
+	if u.reserved != nil {
+		defer u.reserved.release()
+		if in.java { // other clients may stop at the response
+			defer s.discardUpload(u.reserved)
+		}
+	}
+	g.serveStream(s, r, u)
+}
+
+// serveStream serves a request whose body, if any, has room.
+func (g *Gateway) serveStream(s stream, r *http.Request, u upload) {
+	in := clientOf(r).inspected
+	if u.slot == nil {
+		u.slot = g.streamSlot(r.Context(), in)
+	}
+	if u.slot == nil {
+		return
+	}
+	defer func() { <-u.slot }()
+	if in.java && !u.begun { // the streams of other clients always fit
+		readAhead(r)
+	}
 	if r.ContentLength != 0 {
-		stop := forward.LimitBody(w, r)
+		stop := forward.LimitBody(s, r)
 		defer stop()
 	}
 	if err := g.serveInspected(s, r, in); err != nil {
