@@ -80,6 +80,7 @@ func (g *Gateway) serveHTTP2(w http.ResponseWriter, r *http.Request) {
 	}
 	u, err := g.admitUpload(s, r, &in.uploads)
 	if err != nil {
+		g.countUnserved(clientOf(r))
 		s.discardUpload(r.Body)
 		g.refuseRequest(s, r, in.user.rejected(err, in.site().String(), false))
 		return
@@ -100,6 +101,9 @@ func (g *Gateway) serveStream(s stream, r *http.Request, u upload) {
 		u.slot = g.streamSlot(r.Context(), in)
 	}
 	if u.slot == nil {
+		if !in.browser { // a browser leaves a page before all its assets have arrived
+			g.countUnserved(clientOf(r))
+		}
 		return
 	}
 	defer func() { <-u.slot }()

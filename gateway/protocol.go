@@ -25,6 +25,7 @@ func (g *Gateway) readConnect(c *client) {
 	case err == nil:
 		g.serveConnect(c, r)
 	case errors.Is(err, errLongHead):
+		g.countUnserved(c)
 		g.refuse(c, httpProtocol{}, &refusal{status: http.StatusRequestHeaderFieldsTooLarge, kind: "http_request_error", text: err.Error()})
 	default: // err may quote the line with the token
 		g.refuse(c, httpProtocol{}, badRequest("the CONNECT request is malformed or incomplete"))

@@ -196,3 +196,55 @@ func TestSpans(t *testing.T) {
 		f.equal("spans", names, "[lease dial attempt lease dial attempt "+map[string]string{connect: "tunnel]", get: "request]"}[request])
 	}, func(c *gateway.Config) { c.TracerProvider = sdk.NewTracerProvider(sdk.WithSpanProcessor(spans)) })
 }
+
+// failed returns the number of failed requests by target, as the summary of a run has it.
+func (o *observer) failed() map[string]int64 {
+	advance(2 * time.Second)
+	failed := map[string]int64{}
+	for _, row := range o.ledger.Summary().Targets {
+		failed[row.Name] = row.Total.Requests - row.Total.Successes
+	}
+	return failed
+}
+
+func TestUploadBeyondTheLimitCountsAsFailed(t *testing.T) {
+	var o observer
+	inspectVirtually(t, func(f *inspecting) {
+		f.proxy("a", silent, oneLease)
+		c := f.framedClient(headerTable(16 << 10))
+		for i := range uint32(101) {
+			c.post(i)
+			advance(time.Millisecond)
+		}
+		c.upload(100, make([]byte, 100_000))
+		f.equal("failed", o.failed(), "map[shop.test:1]")
+		f.equal("results", &o.ended, "rejected/unavailable/0")
+	}, o.observe)
+}
+
+func TestStreamGivenUpAtTheConnectionLimitCountsAsFailed(t *testing.T) {
+	var o observer
+	inspectVirtually(t, func(f *inspecting) {
+		f.proxy("a", silent)
+		c := f.framedClient()
+		for i := range uint32(2) {
+			c.post(i)
+			advance(time.Second)
+		}
+		c.WriteRSTStream(3, 0)
+		f.equal("failed", o.failed(), "map[shop.test:1]")
+	}, o.observe, func(c *gateway.Config) { c.MaxConnections = 1 })
+}
+
+func TestLongHeadCountsAsFailed(t *testing.T) {
+	var o observer
+	long := "X: " + strings.Repeat("x", 68<<10)
+	eachKind(t, func(f *fixture, request string) {
+		f.equal("status", f.ask("", request, long), 431)
+		f.equal("failed", o.failed(), "map[(other):1]")
+	}, o.observe)
+	inspectVirtually(t, func(f *inspecting) {
+		f.equal("status", f.secure().send(head("", "GET /", long)), 431)
+		f.equal("failed", o.failed(), "map[shop.test:1]")
+	}, o.observe)
+}

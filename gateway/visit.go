@@ -83,6 +83,15 @@ func (g *Gateway) recordRejection(c *client, r *refusal) {
 	}
 }
 
+// countUnserved counts a request that has failed at a limit of the gateway. Only an inspected client has a known user and site.
+func (g *Gateway) countUnserved(c *client) {
+	request := route.Request{Client: traffic.Other, Target: traffic.Other}
+	if in := c.inspected; in != nil {
+		request = in.user.request(in.site())
+	}
+	g.router.CountUnserved(request)
+}
+
 // rejected adds to a refusal what the user has asked for.
 func (u user) rejected(err error, hostPort string, tunnel bool) error {
 	r := refusalOf(err)
