@@ -25,6 +25,8 @@ type gatewayServer struct {
 	tls      bool
 	closeLog func()
 	running  atomic.Pointer[gateway.Gateway]
+
+	caCertFile, caKeyFile string // empty if the CA is only in memory
 }
 
 // listenGateway binds the addresses of the gateway. It returns nil if the flags name none.
@@ -39,6 +41,7 @@ func listenGateway(o runOptions, a access, log *slog.Logger) (*gatewayServer, er
 		Reuse:          leasehttp.Reuse(f.reuse),
 		MaxConnections: cmp.Or(f.maxConnections, min(gateway.DefaultMaxConnections, serving.ShareOfFiles(filesPerGatewayClient))),
 	}}
+	s.caCertFile, s.caKeyFile = o.caFiles()
 	if f.listens() {
 		if err := s.listenForLogins(o, a); err != nil {
 			return nil, err

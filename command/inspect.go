@@ -52,8 +52,18 @@ func (o *runOptions) defaultCA() func() (tls.Certificate, error) {
 		return nil
 	}
 	return func() (tls.Certificate, error) {
-		return gateway.LoadOrCreateCA(withoutExtension(o.statePath()) + ".ca.key")
+		return gateway.LoadOrCreateCA(o.defaultCAFile())
 	}
+}
+
+func (o *runOptions) defaultCAFile() string { return withoutExtension(o.statePath()) + ".ca.key" }
+
+// caFiles returns the files of the CA, or "" if it has none.
+func (o *runOptions) caFiles() (cert, key string) {
+	if f := o.gateway.inspect; f.certFile != "" || len(o.command) > 0 || o.defaultCA() == nil {
+		return f.certFile, f.keyFile
+	}
+	return o.defaultCAFile(), o.defaultCAFile()
 }
 
 func (f *inspectFlags) validate(hasGateway, hasDefaultCA bool) error {
@@ -102,9 +112,22 @@ func (s *gatewayServer) prober() health.Prober {
 	})
 }
 
-// ca returns the certificate that the clients of a server, which may be nil, must trust. It is empty without inspection.
+// ca returns the certificates that the clients of a server, which may be nil, must trust: its CA, and then a valid successor. It is
+// empty without inspection.
 func (s *gatewayServer) ca() string {
-	return authority.PEM(s.currentCA().Certificate...)
+	current := s.currentCA()
+	text := authority.PEM(current.Certificate...)
+	if current.Leaf == nil || s.caCertFile == "" {
+		return text
+	}
+	next, err := authority.Load(s.caCertFile, s.caKeyFile) // RenewCA might create one
+	if err == nil {
+		_, err = authority.NewSuccessor(next, current.Leaf.NotAfter)
+	}
+	if err != nil { // the gateway logs it when the expiry is near
+		return text
+	}
+	return text + authority.PEM(next.Certificate...)
 }
 
 // currentCA returns the CA of a server, which may be nil.

@@ -1,12 +1,19 @@
 package command
 
 import (
+	"crypto"
+	"crypto/rand"
 	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/proxyfleet/fleet/internal/network/authority"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
 func TestCAPrintsOnlyTheCertificate(t *testing.T) {
@@ -17,6 +24,46 @@ func TestCAPrintsOnlyTheCertificate(t *testing.T) {
 	path := filepath.Join(filepath.Dir(flags[2]), "proxies.ca.key")
 	if ca, err := tls.LoadX509KeyPair(path, path); err != nil || out.String() != authority.PEM(ca.Certificate...) {
 		t.Errorf("printed %q; reading the generated CA: %v", &out, err)
+	}
+}
+
+// writeCA writes a CA that is valid between two times from now, with its key, and returns the certificate.
+func writeCA(t *testing.T, path string, from, to time.Duration) string {
+	t.Helper()
+	ca, err := authority.Generate()
+	testenv.Check(t, err)
+	template := &x509.Certificate{Subject: ca.Leaf.Subject, NotBefore: time.Now().Add(from), NotAfter: time.Now().Add(to), IsCA: true, BasicConstraintsValid: true}
+	certificate, err := x509.CreateCertificate(rand.Reader, template, template, ca.PrivateKey.(crypto.Signer).Public(), ca.PrivateKey)
+	testenv.Check(t, err)
+	key, err := x509.MarshalPKCS8PrivateKey(ca.PrivateKey)
+	testenv.Check(t, err)
+	text := authority.PEM(certificate)
+	testenv.Check(t, os.WriteFile(path, append(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}), text...), 0o600))
+	return text
+}
+
+func TestCAPrintsAValidSuccessor(t *testing.T) {
+	for _, named := range []bool{true, false} {
+		flags := append(listFlags(t, startVendor(t, func() {})), "--gateway-listen", "127.0.0.1:0", "--gateway-inspect", "*")
+		path := filepath.Join(filepath.Dir(flags[2]), "proxies.ca.key")
+		if named {
+			path = filepath.Join(t.TempDir(), "own.pem")
+			flags = append(flags, "--gateway-inspect-cert-file", path, "--gateway-inspect-key-file", path)
+		}
+		first := writeCA(t, path, 0, 5*time.Hour)
+		url := "http://" + startCommand(t, flags...).address("serving")
+		expect := func(file, want string) {
+			if _, out := invoke(t, "ca", "--server", url); out != want {
+				t.Errorf("%s is %s: got\n%swant\n%s", filepath.Base(path), file, out, want)
+			}
+		}
+		expect("renewed", first+writeCA(t, path, time.Hour, 9*time.Hour))
+		writeCA(t, path, 0, time.Hour)
+		expect("shorter-lived", first)
+		writeCA(t, path, 6*time.Hour, 9*time.Hour)
+		expect("valid too late", first)
+		testenv.Check(t, os.Remove(path))
+		expect("missing", first)
 	}
 }
 

@@ -53,7 +53,7 @@ func (r *renewal) check(ctx context.Context) time.Duration {
 	case left > 0 && err != nil:
 		r.say(ctx, slog.LevelWarn, "the CA of the gateway expires soon: replace its certificate and key", "expiry", ca.NotAfter, "err", err)
 	case left > 0:
-		r.say(ctx, slog.LevelWarn, "the CA of the gateway expires soon: clients must trust the renewed one by then", "expiry", ca.NotAfter)
+		r.say(ctx, slog.LevelWarn, "the CA of the gateway expires soon: clients must trust the renewed one by then, or before a restart", "expiry", ca.NotAfter)
 	case err != nil:
 		r.say(ctx, slog.LevelError, expiredCA, "expiry", ca.NotAfter, "err", err)
 		return renewalRetry
@@ -74,17 +74,7 @@ func (r *renewal) successor(expiry time.Time) (*authority.Authority, error) {
 	if err != nil {
 		return nil, err
 	}
-	next, err := authority.New(ca)
-	if err != nil {
-		return nil, err
-	}
-	switch leaf := next.CA().Leaf; {
-	case !leaf.NotAfter.After(expiry):
-		return nil, errors.New("the certificate is not renewed yet")
-	case leaf.NotBefore.After(expiry) && leaf.NotBefore.After(time.Now()):
-		return nil, fmt.Errorf("the renewed certificate is not valid before %s", leaf.NotBefore.Format(time.RFC3339))
-	}
-	return next, nil
+	return authority.NewSuccessor(ca, expiry)
 }
 
 func (r *renewal) say(ctx context.Context, level slog.Level, message string, args ...any) {

@@ -59,6 +59,21 @@ func New(ca tls.Certificate) (_ *Authority, err error) {
 	return a, nil
 }
 
+// NewSuccessor is [New] for a CA that must take over when another one expires.
+func NewSuccessor(ca tls.Certificate, expiry time.Time) (*Authority, error) {
+	next, err := New(ca)
+	if err != nil {
+		return nil, err
+	}
+	switch leaf := next.ca.Leaf; {
+	case !leaf.NotAfter.After(expiry):
+		return nil, errors.New("the certificate is not renewed yet")
+	case leaf.NotBefore.After(expiry) && leaf.NotBefore.After(time.Now()):
+		return nil, fmt.Errorf("the renewed certificate is not valid before %s", leaf.NotBefore.Format(time.RFC3339))
+	}
+	return next, nil
+}
+
 // CA returns the CA, with its Leaf.
 func (a *Authority) CA() tls.Certificate { return a.ca }
 
