@@ -34,8 +34,8 @@ import (
 // Config configures a [Client]. Only Proxies is required.
 type Config struct {
 	// Proxies are URLs such as http://user:password@host:3128 or socks5h://host:1080. The forms host:port and
-	// host:port:user:password mean http. They may be the lines of a list file: comments, headers, blank elements and
-	// repetitions are skipped.
+	// host:port:user:password mean http. They may be the lines of a list file: comments, titles, headers, Markdown fences, SOCKS4
+	// entries, blank elements and repetitions are skipped. A malformed proxy is an error, unless its element also has a valid one.
 	Proxies []string
 	// Rotating marks the proxies as endpoints of a vendor, with many exits each. Defaults to false.
 	Rotating bool

@@ -9,7 +9,6 @@ import (
 	"github.com/proxyfleet/fleet/internal/file/textfile"
 	"github.com/proxyfleet/fleet/internal/list/listformat"
 	"github.com/proxyfleet/fleet/proxy"
-	"github.com/proxyfleet/fleet/proxylist"
 )
 
 // maxProblems is how many unreadable proxies an error names.
@@ -24,47 +23,59 @@ func (c Config) list() string {
 	return text
 }
 
-// listProblems refuses an unreadable proxy, which a list in a file would skip with a warning: a client may have no log.
+// listProblems refuses a malformed proxy, which a list in a file would skip with a warning: a client may have no log. An element that
+// also has a valid proxy is a whole list, and is read like a file.
 func (c Config) listProblems() (problems []error) {
 	list := c.list()
 	if strings.TrimSpace(list) == "" {
 		return []error{errors.New("field Proxies: is empty: add URLs such as http://user:password@host:3128")}
 	}
-	skipped, err := skippedLines(list)
-	for i, element := range c.Proxies {
-		lines := min(strings.Count(element, "\n")+1, len(skipped))
-		if slices.Contains(skipped[:lines], true) && len(problems) < maxProblems {
-			if _, err := proxylist.Read(strings.NewReader(element), proxylist.Config{}); err != nil {
-				problems = append(problems, fmt.Errorf("field Proxies[%d]: %w", i, err))
-			}
+	elements, err := c.scan(list)
+	for i, e := range elements {
+		if e.problem != nil && !e.hasProxy && len(problems) < maxProblems {
+			problems = append(problems, fmt.Errorf("field Proxies[%d]: %w", i, e.problem))
 		}
-		skipped = skipped[lines:]
 	}
-	if err != nil && len(problems) == 0 {
+	if err != nil && (len(problems) == 0 || listformat.Foreign([]byte(list)) != nil) {
 		return []error{fmt.Errorf("field Proxies: %w", err)}
 	}
 	return problems
 }
 
-// skippedLines reports for each line whether it should hold a proxy and does not. Comments and headers need not.
-func skippedLines(list string) ([]bool, error) {
-	failed := map[int]bool{}
+// element is what one of [Config.Proxies] holds.
+type element struct {
+	hasProxy bool
+	problem  error // of its first malformed line
+}
+
+// scan reads the elements as one list, because a header or JSON spans several.
+func (c Config) scan(list string) ([]element, error) {
+	elements, starts := make([]element, len(c.Proxies)), make([]int, len(c.Proxies))
+	next := 1
+	for i, text := range c.Proxies {
+		starts[i] = next
+		next += strings.Count(text, "\n") + 1
+	}
+	indexOf := func(line int) int {
+		after, _ := slices.BinarySearch(starts, line+1)
+		return after - 1
+	}
 	scanner := listformat.Scanner{
-		Known: func(l listformat.Line) bool {
-			failed[l.Number] = true
-			return false
-		},
 		Add: func(l listformat.Line, e *listformat.Entry) error {
 			err := proxy.Validate(proxy.Spec{Mode: proxy.External, Endpoint: &e.Endpoint, Attributes: e.Attributes})
-			failed[l.Number] = err != nil
+			if err == nil {
+				elements[indexOf(l.Number)].hasProxy = true
+			}
 			return err
+		},
+		Malformed: func(line int, err error) {
+			if i := indexOf(line); elements[i].problem == nil {
+				line = i + 1 + line - starts[i] // elements may have kept their line breaks
+				elements[i].problem = fmt.Errorf("line %d: %w", line, err)
+			}
 		},
 		Warn: func(int, error) {},
 	}
 	_, err := scanner.Scan([]byte(list))
-	skipped := make([]bool, strings.Count(list, "\n")+1)
-	for i := range skipped {
-		skipped[i] = failed[i+1]
-	}
-	return skipped, err
+	return elements, err
 }

@@ -35,6 +35,8 @@ type Scanner struct {
 	Add func(Line, *Entry) error
 	// Warn gets each warning, with line 0 if it concerns the whole list. Required like Add.
 	Warn func(line int, err error)
+	// Malformed gets each skipped line that seems meant as a proxy: no title, fence or SOCKS4 entry. It may be nil.
+	Malformed func(line int, err error)
 
 	entries, others int
 }
@@ -156,6 +158,9 @@ func (s *scan) read(l Line) {
 	if n, ok := errors.AsType[note](err); ok {
 		s.count(l, n)
 		return
+	}
+	if s.Malformed != nil && l.resemblesProxy() {
+		s.Malformed(l.Number, err)
 	}
 	s.lastUnreadable = l.Number
 	s.Warn(l.Number, fmt.Errorf("skipped: %w", err))

@@ -1,0 +1,61 @@
+package proxyclient_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/proxyfleet/fleet/internal/testbed/world"
+	"github.com/proxyfleet/fleet/proxyclient"
+)
+
+func TestLinesWithoutAProxyAreSkipped(t *testing.T) {
+	w := world.New(t)
+	url := w.StartProxy(world.ProxyConfig{}).URL
+	for name, format := range map[string]string{
+		"titles":  "Free proxies from list.example.com\nUpdated at Mon, 01 Jan 24 12:58:01 +0300\nHTTP:\n=====\n%s\nTotal: 1",
+		"links":   "Mirror=https://example.com/socks.txt\nhttps://example.com/donate\nContact: me@example.com\n%s",
+		"headers": "IP address:Port Country-Anonymity(N/A/H)\nhost:port:user:pass\nuser:pass@host:port\n%s",
+		"fences":  "```text\r\n%s\r\n```\r\n",
+		"SOCKS4":  "socks4://127.0.0.1:1\n%s",
+		"CSV":     "```csv\nproxy,port\n---,---\n%s,\nExported in May, by us\n```",
+		"JSON":    "[\n\"socks4://127.0.0.1:1\",\n%q\n]",
+	} {
+		t.Run(name, func(t *testing.T) {
+			list := fmt.Sprintf(format, url)
+			open(t, w, strings.Split(list, "\n")...)
+			open(t, w, list)
+		})
+	}
+}
+
+func TestMalformedProxyIsNamedByItsLine(t *testing.T) {
+	const lines, table = "My proxies\n127.0.0.1:1\n", "host,port\n127.0.0.1,1\n"
+	for list, cause := range map[string]string{
+		lines + "127.0.0.1:99999":           "the port must",
+		lines + "127.0.0.1":                 "must be host:port",
+		lines + "proxy.test":                "must be host:port",
+		lines + "proxy.test 8080":           "must be host:port",
+		lines + "squid:80a":                 "must be host:port",
+		lines + "http://squid":              "must be host:port",
+		lines + "bob:hunter2@proxy.test":    "must be host:port",
+		lines + "ftp://bob:hunter2@host:21": "the scheme must",
+		table + "squid,http":                "the port must",
+		table + "squid,":                    "has a host without a port",
+		table + "squid,1,2":                 "has 3 cells",
+		"[\n\"127.0.0.1:1\",\n{\"a\": 1}]":  "is a JSON object without",
+	} {
+		for _, proxies := range [][]string{strings.Split(list, "\n"), strings.SplitAfter(list, "\n")} {
+			_, err := proxyclient.New(t.Context(), proxyclient.Config{Proxies: proxies, ProbeURL: "invalid"})
+			want := "proxyclient: field Proxies[2]: line 3: " + cause
+			if got := fmt.Sprint(err); !strings.HasPrefix(got, want) || strings.Contains(got, "hunter2") {
+				t.Errorf("%q: got %v, want %s", proxies, err, want)
+			}
+		}
+	}
+}
+
+func TestWholeListInOneElementIsReadLikeAFile(t *testing.T) {
+	w := world.New(t)
+	open(t, w, "127.0.0.1:99999\n"+w.StartProxy(world.ProxyConfig{}).URL)
+}
