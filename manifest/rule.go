@@ -40,13 +40,22 @@ func ParseRule(text string) (rule lease.Rule, warning string, err error) {
 	if all := errors.Join(c.targetWarnings()...); all != nil {
 		warning = withoutPath.Replace(all.Error())
 	}
-	return c.Rules()[0], warning, nil
+	return c.Rules()[0], cmp.Or(spellingWarning(text), warning), nil
+}
+
+// ruleFieldNames returns the fields that may follow the name.
+func ruleFieldNames() []string {
+	return slices.DeleteFunc(fieldNames(reflect.TypeFor[Target]()), func(name string) bool { return name == "name" })
+}
+
+// fromSynonym returns the field that crawlers call by a word, or else the word.
+func fromSynonym(word string) string {
+	return cmp.Or(map[string]string{"delay": "interval", "concurrency": "maxPerProxy", "rps": "rate"}[word], word)
 }
 
 // checkRuleFields refuses an unknown field. It suggests a similar one, or else lists all.
 func checkRuleFields(fields map[string]any) error {
-	known := slices.DeleteFunc(fieldNames(reflect.TypeFor[Target]()), func(name string) bool { return name == "name" })
-	synonyms := map[string]string{"delay": "interval", "concurrency": "maxPerProxy", "rps": "rate"} // as crawlers call them
+	known := ruleFieldNames()
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		if name == "name" || slices.Contains(known, name) {
 			continue
@@ -55,7 +64,7 @@ func checkRuleFields(fields map[string]any) error {
 		if cmp.Or(fields[headerSign], fields[redirectSign], fields[textSign]) != nil {
 			problem += `; put a text that has ",WORD=" in double quotes`
 		}
-		hint := nearest.Hint(cmp.Or(synonyms[name], name), known)
+		hint := nearest.Hint(fromSynonym(name), known)
 		return errors.New(problem + cmp.Or(hint, "; the fields are "+strings.Join(known, ", ")))
 	}
 	return nil
@@ -73,6 +82,9 @@ func ruleFields(line string) (map[string]any, error) {
 		name, rest, _ = strings.Cut(strings.TrimSpace(rest), "=")
 		isText := slices.Contains([]string{headerSign, redirectSign, textSign}, name)
 		value, rest = cutValue(rest, isText)
+		if err := checkSpelling(name, value, isText); err != nil {
+			return nil, err
+		}
 		if name == "selector" {
 			if err := addToSelector(fields, value); err != nil {
 				return nil, err

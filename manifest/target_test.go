@@ -104,6 +104,33 @@ func TestMisspeltNameGetsTheRightOne(t *testing.T) {
 	}
 }
 
+func TestMisspeltFieldGetsTheRightSpelling(t *testing.T) {
+	for line, want := range map[string]string{
+		"shop.test,pace:none": "pace=none", "shop.test, pace: none": "pace=none", "shop.test,pace:": "pace=VALUE", "*,pace:none": "pace=none",
+		"shop.test pace:none": "pace=none", "shop.test;pace:none": "pace=none", "shop,Pace:none": "pace=none", "shop.test,pace none": "pace=none",
+		"shop.test,pace = none": "pace=none", "shop.test,pace": "pace=VALUE", "shop.test,rate=1,pace:none": "pace=none",
+		"shop.test,maxperproxy:2,rate=1": "maxPerProxy=2", "shop.test,delay:1s": "interval=1s", "shop.test,pase:none": "FIELD=VALUE",
+		"shop.test,selector=country=DE,pace:none": "pace=none", "shop.test,selector:country:DE": "selector=country=DE",
+		"shop.test,blockedHeader:X-Block: yes": "blockedHeader=X-Block: yes", "shop.test:pace:none": "pace=none",
+	} {
+		if _, _, err := manifest.ParseRule(line); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: got %v, want %s", line, err, want)
+		}
+	}
+}
+
+func TestTextThatResemblesAFieldStaysValid(t *testing.T) {
+	for line, warns := range map[string]bool{
+		"a,blockedText=Sorry,pace:none": true, "pace:none": true, `a,blockedText="Sorry,pace:none"`: false,
+		"a,blockedText=Sorry, rate limit reached": false, "a,blockedText=Sorry, reason: bot": false, "rate": false,
+		"a,selector=tag=flat rate": false,
+	} {
+		if _, warning, err := manifest.ParseRule(line + ",rate=1"); err != nil || strings.Contains(warning, "equals sign") != warns {
+			t.Errorf("%s: got %q, %v", line, warning, err)
+		}
+	}
+}
+
 func TestSignsInDocument(t *testing.T) {
 	set, err := loadTarget(t, `name: a, blockedStatus: 999, blockedHeader: "X-Block: yes", blockedRedirect: /captcha, blockedText: "Sorry, no"`)
 	if err != nil {
