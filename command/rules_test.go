@@ -48,3 +48,13 @@ func TestWrongRules(t *testing.T) {
 		}
 	}
 }
+
+func TestRuleIsShownWithItsPace(t *testing.T) {
+	server := startCommand(t, append(listFlags(t, startVendor(t, func() {})), "--gateway-listen=off", "--rule", "shop.test,pace=none")...)
+	url := "http://" + server.address("serving")
+	for _, args := range [][]string{{"explain", "shop.test", "--server", url}, {"get", "targets", "--server", url}, {"run", "--help"}} {
+		if _, out := invoke(t, args...); !strings.Contains(out, "pace=none") {
+			t.Errorf("%s lacks pace=none:\n%s", args[0], out)
+		}
+	}
+}

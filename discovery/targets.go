@@ -41,7 +41,7 @@ func (a *api) showTargets(store targetStore) wire.TargetList {
 	}
 	for _, r := range store.Rules() {
 		row(r.Name).Rule = &wire.TargetRule{
-			IntervalSeconds: r.Interval.Seconds(), Rate: r.Rate, MaxPerProxy: r.MaxPerProxy, Selector: r.Selector,
+			IntervalSeconds: r.Interval.Seconds(), Rate: r.Rate, MaxPerProxy: r.MaxPerProxy, Pace: string(r.Pace), Selector: r.Selector,
 			BlockedStatus: r.Blocked.Status, BlockedHeader: r.Blocked.Header, BlockedRedirect: r.Blocked.Redirect, BlockedText: r.Blocked.Text,
 		}
 	}

@@ -116,6 +116,9 @@ func formatRule(r *client.TargetRule) string {
 	if r.MaxPerProxy > 0 {
 		limits = append(limits, fmt.Sprint("maxPerProxy=", r.MaxPerProxy))
 	}
+	if r.Pace != "" {
+		limits = append(limits, "pace="+r.Pace)
+	}
 	return cmp.Or(strings.Join(limits, ","), "unlimited")
 }
 

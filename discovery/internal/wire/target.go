@@ -58,6 +58,8 @@ type TargetRule struct {
 	IntervalSeconds float64 `json:"intervalSeconds,omitempty"`
 	Rate            float64 `json:"rate,omitempty"`
 	MaxPerProxy     int     `json:"maxPerProxy,omitempty"`
+	// Pace is auto, fixed or none, if the rule sets it.
+	Pace string `json:"pace,omitempty"`
 	// Selector has the attributes of its proxies, as in country=DE,kind=residential.
 	Selector string `json:"selector,omitempty"`
 
