@@ -18,6 +18,7 @@ func TestLinesWithoutAProxyAreSkipped(t *testing.T) {
 		"headers": "IP address:Port Country-Anonymity(N/A/H)\nhost:port:user:pass\nuser:pass@host:port\n%s",
 		"fences":  "```text\r\n%s\r\n```\r\n",
 		"SOCKS4":  "socks4://127.0.0.1:1\n%s",
+		"flags":   "Format: CountryFlag IP:PORT Time\n🏳 127.0.0.1:1 5026ms  []\n%s",
 		"CSV":     "```csv\nproxy,port\n---,---\n%s,\nExported in May, by us\n```",
 		"JSON":    "[\n\"socks4://127.0.0.1:1\",\n%q\n]",
 	} {

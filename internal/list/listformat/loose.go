@@ -56,13 +56,18 @@ func doubtOf(password string) note {
 
 // parseLoose parses a line that has more than an address. Its host must be an IP address or have a dot, or prose would match.
 func parseLoose(line string) (fields, error) {
-	line = trim(strings.TrimLeftFunc(line, func(r rune) bool { return unicode.Is(unicode.Regional_Indicator, r) })) // a flag
+	line = trim(strings.TrimLeftFunc(line, isFlag))
 	for _, parse := range []func(string) (fields, error){parseChain, parseCountry, parseCells, parseRemark} {
 		if f, err := parse(line); hostRank(f.host) >= domainName || f.host == "localhost" || errors.Is(err, errOneLine) {
 			return f, err
 		}
 	}
 	return fields{}, errForm
+}
+
+// isFlag reports whether a rune belongs to the flag of a country, or to the white flag of an unknown one.
+func isFlag(r rune) bool {
+	return r == '🏳' || unicode.In(r, unicode.Regional_Indicator, unicode.Variation_Selector)
 }
 
 // parseChain parses "scheme host port [user pass]", as proxychains has it.
