@@ -11,8 +11,8 @@ type Observation struct {
 	Status int `json:"status,omitempty"`
 	// Inspected reports whether the site has seen the TLS handshake of a gateway in place of the client's.
 	Inspected bool `json:"inspected,omitempty"`
-	// Host is set for the errors and refusals of a host that has served no page under inspection, and for its first page. Assets and
-	// robots.txt are no pages.
+	// Host is set for the errors and refusals of a host that has served no page under inspection, and for its first page. robots.txt is no
+	// page, and an asset counts only for other assets.
 	Host string `json:"host,omitempty"`
 	// Credentials reports whether the request had a cookie or a key, and Session whether it had a session.
 	Credentials bool `json:"credentials,omitempty"`
