@@ -221,7 +221,9 @@ func (m *Memory) learnFromPage(p *member, by *slot, r report, now time.Time) {
 func (m *Memory) notePage(by *slot, target targetKey, now time.Time) {
 	target, opened := m.fallbacks.served(by, target, now)
 	if opened {
-		m.recorder(target).Change("regular proxies", "fallback", decision.Because("a fallback proxy got a page after the regular ones were refused"))
+		why := decision.Because("a fallback proxy got a page after the regular ones were refused")
+		m.recorder(target).Change("regular proxies", "fallback", why)
+		m.recorder(target).Act(decision.Fallback, why)
 		m.throttle.endSpacing(target, now)
 	}
 }
@@ -275,11 +277,26 @@ func (m *Memory) recordCooldown(w window, cooling bool, length time.Duration) {
 	if cooling || length <= 0 || w.key == "" {
 		return
 	}
-	why := decision.Because("an address was reported as "+strings.ReplaceAll(string(w.Outcome), "_", "-")+", and is not used for %v", length)
-	if w.neverServed {
-		why = decision.Because("an address was denied before its first page, and is not used for %v", length)
-	}
+	why := w.reason().For("for %v", length)
 	m.recorder(w.key).ChangeAddress(w.by.granted.Key, "in use", "cooldown", why)
+	m.recorder(w.key).ActOn(w.by.granted.Key, decision.Cooldown, why)
+}
+
+// reason says why a cooldown begins. The outcome of a detected refusal is only the fleet's guess.
+func (w window) reason() decision.Reason {
+	switch {
+	case w.kind == overloaded:
+		return decision.Because("an address got a server error")
+	case w.kind == noResponse:
+		return decision.Because("an address got no complete answer")
+	case !w.Detected:
+		return decision.Because("a client reported an address as " + strings.ReplaceAll(string(w.Outcome), "_", "-"))
+	case w.kind == tooManyRequests:
+		return decision.Because("the site asked an address for fewer requests")
+	case w.neverServed:
+		return decision.Because("an address got 403, 451 or a block page before its first page, so it may be banned")
+	}
+	return decision.Because("an address got 403, 451 or a block page, so it may be banned")
 }
 
 // afterEarlyTrial returns a refusal with the rest of the wait that its trial has interrupted, if any.

@@ -20,11 +20,12 @@ type Diagnosis struct {
 	Decisions []Decision `json:"decisions,omitempty"`
 }
 
-// Decision is a change in how the fleet treats a target, such as a pause or a slowdown. Its texts are for people, and may change.
+// Decision is something that the fleet has done to the requests for a target, such as a pause or a slowdown. One that was repeated appears once. Its
+// texts are for people, and may change.
 type Decision struct {
-	// At is when it was made.
+	// At is when it was last made.
 	At time.Time `json:"at"`
-	// Change names the new state, and Reason has the evidence.
+	// Change names the action, and Reason has the evidence.
 	Change string `json:"change"`
 	Reason string `json:"reason"`
 }
@@ -33,13 +34,13 @@ type Decision struct {
 type State string
 
 const (
-	// Failing means that pages are lost, or may be block pages.
+	// Failing means that more than a few pages are lost, or may be block pages.
 	Failing State = "failing"
 	// Slowed means that pages arrive, but more slowly than the clients ask for them, or through fewer proxies.
 	Slowed State = "slowed"
 	// Unknown means that there are requests, but their results cannot be seen.
 	Unknown State = "unknown"
-	// Working means that the site has answered within the last minute, and that there is no finding other than on saving bytes.
+	// Working means that the site has answered within the last minute, and that no finding holds the crawl back.
 	Working State = "working"
 	// Idle means that there was no request within the last minute, and that there is no finding other than on saving bytes.
 	Idle State = "idle"

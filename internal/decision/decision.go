@@ -1,13 +1,17 @@
 // Package decision records what the fleet has decided about each target, and why.
 //
-// Packages blame and pace change each state in one function, which takes a [Reason] and passes the change to a [Recorder]. A [Log] keeps the latest
-// records for "proxyfleet explain" and the status page, and writes them to a logger.
+// Packages blame and pace change each state in one function, which takes a [Reason] and passes the change to a [Recorder]. Such states are
+// beliefs, which may be wrong, so a [Log] writes them only to the debug log. If a change affects requests, the function also records an [Action].
+// "proxyfleet explain" and the status page show those.
+//
+// The reason of an action states what was observed, and words a cause as a suspicion. The tests TestStatementsOf… of internal/tests/yield check that.
 //
 // Any viewer may read the records. They name no URL, client, session or key.
 package decision
 
 import (
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"time"
@@ -18,13 +22,19 @@ import (
 
 // Reason is why a state has changed, in the words of the manual.
 type Reason struct {
+	detail  string // the format that For has added
 	format  string
 	figures []any
 }
 
 // Because returns a reason with the figures behind it. Reasons with the same format are alike. Figures cost an allocation, so the path of a page
 // passes them only if the state changes.
-func Because(format string, figures ...any) Reason { return Reason{format, figures} }
+func Because(format string, figures ...any) Reason { return Reason{format: format, figures: figures} }
+
+// For returns the reason after a detail of its action, such as the new pace.
+func (r Reason) For(format string, figures ...any) Reason {
+	return Reason{format, format + ": " + r.format, slices.Concat(figures, r.figures)}
+}
 
 // String returns the text, with rounded durations.
 func (r Reason) String() string {
@@ -35,6 +45,13 @@ func (r Reason) String() string {
 		}
 	}
 	return fmt.Sprintf(r.format, figures...)
+}
+
+func (r Reason) with(notes []string) string {
+	if len(notes) == 0 {
+		return r.String()
+	}
+	return r.String() + " (" + strings.Join(notes, "; ") + ")"
 }
 
 // Count is a figure that is printed with its noun, such as "1 page" or "3 addresses".
@@ -64,40 +81,33 @@ type Subject struct {
 	Fallback bool
 }
 
-// Record is one change of a state.
-type Record struct {
-	Time time.Time
-	Subject
-	// Address is the name of a proxy, or "" if the state is that of the whole subject.
-	Address  string
-	From, To string
-	Reason   Reason
-	// Count is the number of like changes of addresses that it stands for. The other fields are those of the first.
-	Count int
+// notes says which requests are meant, unless that is all of them.
+func (s Subject) notes() (all []string) {
+	if name := limit.Describe(s.Part); s.Part != "" {
+		all = append(all, strings.ToLower(name[:1])+name[1:])
+	}
+	if s.Fallback {
+		all = append(all, "fallback proxies")
+	}
+	return all
 }
 
-// Text returns the reason, with the part and the addresses that it is about.
-func (r Record) Text() string {
-	var about []string
-	if r.Part != "" {
-		about = append(about, strings.ToLower(limit.Describe(r.Part)))
-	}
-	if r.Fallback {
-		about = append(about, "fallback proxies")
-	}
-	switch {
-	case r.Count > 1:
-		about = append(about, fmt.Sprint(r.Count, " times, first at ", r.Address))
-	case r.Address != "":
-		about = append(about, r.Address)
-	}
-	if len(about) == 0 {
-		return r.Reason.String()
-	}
-	return r.Reason.String() + " (" + strings.Join(about, "; ") + ")"
+// Log keeps the latest actions for each target, and logs the changes of states. The zero value is ready, and safe for concurrent use.
+type Log struct {
+	actions history
+	changes debugLog
 }
 
-// Recorder adds the records of one subject to a log. The zero value drops them.
+// UseLogger has further changes logged at debug level, unless the log has a logger already. logger may be nil.
+func (l *Log) UseLogger(logger *slog.Logger) { l.changes.useLogger(logger) }
+
+// Flush writes all changes to the logger that it has not got yet. The caller must hold no lock.
+func (l *Log) Flush() { l.changes.flush() }
+
+// Of returns the actions for a target, the oldest first.
+func (l *Log) Of(target string) []Record { return l.actions.of(target) }
+
+// Recorder adds the changes and actions of one subject to a log. The zero value drops them.
 type Recorder struct {
 	Log *Log
 	Subject
@@ -109,6 +119,19 @@ func (r Recorder) Change(from, to string, why Reason) { r.ChangeAddress("", from
 // ChangeAddress is like Change, for one address.
 func (r Recorder) ChangeAddress(proxy, from, to string, why Reason) {
 	if r.Log != nil && from != to {
-		r.Log.add(Record{Subject: r.Subject, Address: proxy, From: from, To: to, Reason: why, Count: 1})
+		r.Log.changes.add(change{time: time.Now(), Subject: r.Subject, address: proxy, from: from, to: to, reason: why, count: 1})
+	}
+}
+
+// Act records an action for the subject.
+func (r Recorder) Act(action Action, why Reason) { r.act(nil, action, why) }
+
+// ActOn is like Act, for one address.
+func (r Recorder) ActOn(proxy string, action Action, why Reason) { r.act([]string{proxy}, action, why) }
+
+func (r Recorder) act(proxies []string, action Action, why Reason) {
+	if r.Log != nil {
+		now := time.Now()
+		r.Log.actions.add(Record{Time: now, Subject: r.Subject, Action: action, Reason: why, Count: 1, Since: now, Addresses: proxies})
 	}
 }

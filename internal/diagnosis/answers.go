@@ -35,15 +35,15 @@ func (f *Facts) blockPage() finding {
 		what = fmt.Sprintf("the same small page, titled “%s”", s.Title)
 	}
 	if s.OfProxy {
-		return found(traffic.Failing, "proxy_page", names(f.SuspectProxy)+" seems to answer with a page of its own",
+		return found(f.stateAfter(m.Suspected), "proxy_page", names(f.SuspectProxy)+" seems to answer with a page of its own",
 			fmt.Sprintf("Through this proxy, %s and many other sites return %s (status %d). Through other proxies they do not.", f.site(), what, s.Status),
 			"Check the proxy and your account with its vendor, or remove it from the list. Fetch the pages again that it has answered; the access log has them.")
 	}
 	if s.Text != "" {
 		field = "blockedText=" + ruleText(s.Text)
 	}
-	one := found(traffic.Failing, "block_page", f.site()+" may be sending a block page",
-		fmt.Sprintf("Many different URLs return %s (status %d): at least %d of the last %d responses.",
+	one := found(f.stateAfter(m.Suspected), "block_page", f.site()+" may be sending a block page",
+		fmt.Sprintf("Several different URLs have returned %s (status %d). Since the fleet noticed that, so did %d of the last %d responses.",
 			what, s.Status, m.Suspected, max(m.Suspected, m.answered())),
 		"Check one of the responses. If it is a block page, add a block-page matcher, so that the fleet backs off and retries through another proxy.")
 	switch {
@@ -125,7 +125,7 @@ func (f *Facts) refusedEverywhere() finding {
 		check += " With TLS inspection the site sees the gateway's TLS fingerprint, which may be the cause: try --gateway-no-inspect."
 	}
 	if s.Fresh >= several {
-		return found(traffic.Failing, kindClientRefused, f.site()+" is refusing "+who,
+		return found(traffic.Failing, kindClientRefused, f.site()+" seems to be refusing "+who,
 			fmt.Sprintf("%s. %d of them never got a successful response, so new addresses are being refused too.", evidence, s.Fresh),
 			"More proxies of this kind would not help. "+check)
 	}
@@ -162,8 +162,8 @@ func (f *Facts) outage() finding {
 	if len(f.Banned) > 0 && f.usable() == 0 {
 		return finding{} // the finding about bans says so
 	}
-	return found(traffic.Failing, "all_blocked", f.site()+" is blocking all proxies", "It refused "+f.seriesEvidence()+".",
-		"The site is up, but may have banned these addresses, or a quota may be spent. If this recurs, set "+f.anInterval()+" in the target's rule."+keepsTrying)
+	return found(traffic.Failing, "all_blocked", f.site()+" may be blocking all proxies", "It refused "+f.seriesEvidence()+".",
+		"The site is up, but may have banned these addresses, or a quota may be spent, or it may refuse only these URLs. If this recurs, set "+f.anInterval()+" in the target's rule."+keepsTrying)
 }
 
 func (f *Facts) seriesIsTelling() bool {

@@ -96,6 +96,13 @@ func (r *record) staysRefused(p *pair, now time.Time) bool {
 	return p.run.alone > max(longWindow, 2*r.recoveries.usualBlock(now))
 }
 
+// mayStayRefused is like staysRefused, before the window of a limit is ruled out.
+func (r *record) mayStayRefused(p *pair, now time.Time) bool {
+	const long = 10 * time.Second
+	recent := now.Sub(p.run.last) <= 2*longWindow
+	return recent && p.run.count >= several && p.run.alone >= max(long, 2*r.recoveries.usualBlock(now)) && !p.run.asked && !p.run.silent
+}
+
 // shuns reports whether the target has served others, but never a proxy with a long cooldown. Its further refusals would come late.
 func (r *record) shuns(p *pair, c Proxy, now time.Time) bool {
 	if p.run.count == 0 || p.run.asked || p.served[reported] || p.mayBeCutOff() {

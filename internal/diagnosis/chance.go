@@ -13,7 +13,7 @@ func (f *Facts) chance() finding {
 	if !f.ByChance || refused < several || f.quotaHolds() || f.Learned.Interval > 0 {
 		return finding{}
 	}
-	state := traffic.Slowed
+	state := traffic.Working
 	if lossShare*m.lost() > m.requests() {
 		state = traffic.Failing
 	}

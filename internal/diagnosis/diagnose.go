@@ -25,7 +25,7 @@ func Diagnose(f Facts) traffic.Diagnosis {
 		UsableProxies: f.usable(),
 	}
 	for i, one := range f.findings() {
-		if i == 0 || one.state == traffic.Failing {
+		if i == 0 || one.state == traffic.Failing || d.State == traffic.Working {
 			d.State = one.state
 		}
 		one.Cause, one.Evidence, one.Remedy, one.Flag = printable(one.Cause), printable(one.Evidence), printable(one.Remedy), printable(one.Flag)
@@ -64,7 +64,7 @@ func (f *Facts) withRefusals(all []finding) []finding {
 		return f.withLosses(all, true) // the worst addresses would pass for banned
 	}
 	flaky := f.Minute.Denied+f.Minute.Errors < several && !f.quotaHolds() && add(f.flaky()) // a pace is then its effect, and shows no limit
-	limited, banned := !flaky && add(f.limit()), add(f.banned())
+	limited, banned := !flaky && add(f.limit()), add(cmp.Or(f.banned(), f.suspectedBans()))
 	if !limited && add(f.outage()) {
 		return all // the waits and the losses are its effects
 	}
@@ -94,6 +94,14 @@ func addPresent(all *[]finding, candidates []finding) bool {
 
 func present(all []finding) []finding {
 	return slices.DeleteFunc(all, func(one finding) bool { return one.Kind == "" })
+}
+
+// stateAfter returns the state of a target at which some requests of the last minute have gone wrong. A few make no crawl a failing one.
+func (f *Facts) stateAfter(wrong int64) traffic.State {
+	if 2*lossShare*wrong >= f.Minute.requests() || f.stalled() {
+		return traffic.Failing
+	}
+	return traffic.Slowed
 }
 
 func (f *Facts) stateWithoutFindings() traffic.State {

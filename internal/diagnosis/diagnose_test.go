@@ -95,8 +95,8 @@ func TestDiagnose(t *testing.T) {
 		"leases without reports":         {func(f *Facts) { f.Minute = Tally{Grants: 5} }, "unknown", "5 leases, but no result"},
 		"a pace that hinders no request": {func(f *Facts) { f.Learned = lease.LearnedPace{Interval: time.Second, Confirmed: true} }, "working", ""},
 
-		"chance":                {func(f *Facts) { f.ByChance, f.Minute.Denied = true, 290 }, "slowed chance", "about half of the requests at any pace"},
-		"chance with 503":       {func(f *Facts) { f.ByChance, f.Minute.Errors = true, 700 }, "slowed chance", "about 70%"},
+		"chance":                {func(f *Facts) { f.ByChance, f.Minute.Denied = true, 290 }, "working chance", "about half of the requests at any pace"},
+		"chance with 503":       {func(f *Facts) { f.ByChance, f.Minute.Errors = true, 700 }, "working chance", "about 70%"},
 		"chance that has ended": {func(f *Facts) { f.ByChance = true }, "working", ""},
 		"chance and a limit":    {both(limited(neutral), func(f *Facts) { f.ByChance = true }), "slowed limit", ""},
 
@@ -109,6 +109,18 @@ func TestDiagnose(t *testing.T) {
 		"spent quota": {both(limited(own), refusing(Series{Served: true, Passing: true, Status: 429}), paced),
 			"failing limit_per_address", "refused every attempt for 40 s"},
 
+		"slowdown that does not help": {both(limited(shared), func(f *Facts) {
+			f.Minute.Denied = 300
+			f.Latest = f.Minute
+		}), "slowed slowdown", "not yet known"},
+		"slowdown that has just helped":  {both(limited(neutral), func(f *Facts) { f.Minute.Denied, f.Latest.Served = 300, 40 }), "slowed limit", "seems"},
+		"a rare block page":              {both(captcha, func(f *Facts) { f.Minute.Suspected = 6 }), "slowed block_page", "6 of the last 300"},
+		"a rare request without a proxy": {both(paced, ruled, held(6)), "slowed wait_paced", "6 requests got no proxy"},
+		"one ban, and backoffs of the others": {func(f *Facts) { f.Banned, f.Cooling, f.RefusalsEnd = proxies(1, Proxy{}), 12, true },
+			"slowed banned", "may have banned 1 of 12"},
+		"many requests without a proxy":              {both(paced, ruled, held(15)), "failing wait_paced", "15 requests got no proxy"},
+		"new bans at full speed":                     {func(f *Facts) { f.MayBeBanned = proxies(3, Proxy{}) }, "slowed banned", "may have banned 3 of 12"},
+		"new bans during a slowdown":                 {both(limited(own), unconfirmed, func(f *Facts) { f.MayBeBanned = proxies(3, Proxy{}) }), "slowed slowdown", "p0, p1 and p2"},
 		"slowdown on trial":                          {both(limited(shared), unconfirmed), "slowed slowdown", "not yet known"},
 		"refusals at a pace that hinders no request": {both(limited(shared), func(f *Facts) { f.Minute.Waited = 0 }), "working", "9 refusals"},
 		"requests at once on trial":                  {both(paced, func(f *Facts) { f.Learned.AtOnce = 2 }), "slowed slowdown", "may send 2 requests"},
@@ -156,10 +168,10 @@ func TestDiagnose(t *testing.T) {
 
 		"held requests":             {held(100), "failing requests_unserved", "did not send 100 of 300"},
 		"one held request":          {held(1), "slowed requests_unserved", "did not send 1 of 300"},
-		"slowdown that loses pages": {both(limited(shared), unconfirmed, held(100)), "failing slowdown requests_unserved", "reduces refusals. The fleet speeds up"},
+		"slowdown that loses pages": {both(limited(shared), unconfirmed, held(100)), "failing slowdown requests_unserved", "rate limit. The fleet speeds up"},
 		"limit that loses pages":    {both(limited(own), held(5)), "slowed limit_per_address requests_unserved", "did not send 5 of 300"},
 		"pace that loses pages":     {both(paced, held(100)), "failing requests_unserved", ""},
-		"capacity that loses pages": {both(waiting(lease.NoMatch{Considered: 2, AtCapacity: 2}), held(5)), "failing wait_at_capacity", "5 requests got no proxy"},
+		"capacity that loses pages": {both(waiting(lease.NoMatch{Considered: 2, AtCapacity: 2}), held(5)), "slowed wait_at_capacity", "5 requests got no proxy"},
 
 		"capacity": {waiting(lease.NoMatch{Considered: 2, AtCapacity: 2}), "slowed wait_at_capacity", "waited 1 s on average"},
 		"rule":     {both(ruled, waiting(lease.NoMatch{Considered: 2, OverRate: true})), "slowed wait_paced", "more would not help"},
@@ -174,7 +186,7 @@ func TestDiagnose(t *testing.T) {
 			f.Healthy, f.Minute.Successes, f.Minute.Unserved = 0, 100, 100
 		}), "failing wait_unhealthy", "proxy_traffic: used up. Buy"},
 		"a start that is over": {waiting(lease.NoMatch{Considered: 2, Unhealthy: 2}), "working", ""},
-		"selector":             {func(f *Facts) { f.Minute.Refused, f.Obstacles = 1, []lease.NoMatch{{}} }, "failing wait_no_match", "1 request got no proxy"},
+		"selector":             {func(f *Facts) { f.Minute.Refused, f.Obstacles = 1, []lease.NoMatch{{}} }, "slowed wait_no_match", "1 request got no proxy"},
 	} {
 		f := healthy()
 		test.change(&f)

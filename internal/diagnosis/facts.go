@@ -3,7 +3,8 @@
 // A [Journal] follows the lease store and the counts of the request path, and [All] adds the state of the store. [Diagnose], a pure
 // function, turns the resulting [Facts] about one target into findings. Pages, logs and commands only show its result.
 //
-// A wrong finding does more harm than none. Each one therefore says only what its evidence shows, and names what is still unknown.
+// A wrong finding does more harm than none. Each one therefore says only what its evidence shows, and names what is still unknown. A cause that
+// is inferred "may" or "seems to" hold. The tests TestStatementsOf… of internal/tests/yield check the findings against what simulated sites do.
 //
 // A rate limit is only reported if slowing down has reduced refusals, or the site states a quota. Where refused addresses are served
 // again, only a refusal that lasts twice as long counts as a ban. When a site refuses a list of one to three proxies, the finding also
@@ -15,7 +16,7 @@
 //   - login_bound_to_address needs a 401, a 403 or a redirect to a login at another address, or a site that has had only signed links and
 //     has denied them all.
 //   - unreachable keeps a proxy that has never had an answer from the site, because its vendor may be the cause.
-//   - uncompressed_text does not change the state of its target.
+//   - uncompressed_text does not change the state of its target, and chance does so only if pages are lost.
 package diagnosis
 
 import (
@@ -32,6 +33,8 @@ type Facts struct {
 	// Minute has the sums of the last minute. Span is the time that they cover, which is shorter for a new target.
 	Minute Tally
 	Span   time.Duration
+	// Latest has the sums of the latest answers of that minute, which show whether a slowdown has helped.
+	Latest Tally
 	// LastAnswer is when the site has last answered through any proxy, with whatever status.
 	LastAnswer time.Time
 	// Reports reports whether a client has recently reported a page that it loaded through a tunnel.
@@ -44,6 +47,10 @@ type Facts struct {
 	// Banned are the proxies in the long cooldown of a ban, and those that stay refused while others are served.
 	// Unreached are the healthy ones that do not get through.
 	Banned, Unreached []Proxy
+	// MayBeBanned are the proxies that have stayed refused for a short time.
+	MayBeBanned []Proxy
+	// RefusalsEnd reports whether the site has lately served a proxy after refusing it. A refused proxy then need not be banned.
+	RefusalsEnd bool
 	// Flaky are the proxies that have had an answer after a failure in the last minute, by name.
 	Flaky []Proxy
 	// MayRotate reports whether a proxy of the crawl is treated as one address, although that is not known.
@@ -119,6 +126,11 @@ func (t Tally) pages() int64 { return max(t.answered()-t.Pageless-t.Assets, 0) }
 
 func (t Tally) refusals() int64 { return max(t.Denied, t.Refusals) }
 func (t Tally) unserved() int64 { return max(t.Unserved, t.Refused) }
+
+// isRefusedUnder reports whether at most one of n attempts was refused, or got an error of the site.
+func (t Tally) isRefusedUnder(n int64) bool {
+	return (n-1)*max(t.Denied+t.Errors, t.Refusals) <= t.answered()
+}
 
 // lost counts the requests that had a proxy, and have ended without a success.
 func (t Tally) lost() int64 { return t.Requests - t.Successes - t.Unserved }

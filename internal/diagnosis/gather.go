@@ -22,6 +22,7 @@ func All(j *Journal, store *lease.Memory) []traffic.Diagnosis {
 	for target, f := range facts {
 		intact := j.survives(func() {
 			j.label(f.Banned)
+			j.label(f.MayBeBanned)
 			j.label(f.Odd.Blocked)
 			j.label(f.Unreached)
 			j.label(f.Flaky)
@@ -48,19 +49,20 @@ func (j *Journal) decisionsAbout(target string, store *lease.Memory) (all []traf
 	records := store.History().Decisions.Of(target)
 	var proxies []string
 	for _, r := range records {
-		if r.Address != "" && !slices.Contains(proxies, r.Address) {
-			proxies = append(proxies, r.Address)
-		}
+		proxies = append(proxies, r.Addresses...)
 	}
+	slices.Sort(proxies)
+	proxies = slices.Compact(proxies)
 	labels := proxies
 	if j.Labels != nil && len(proxies) > 0 {
 		labels = j.Labels(proxies...)
 	}
 	for _, r := range records {
-		if i := slices.Index(proxies, r.Address); i >= 0 {
-			r.Address = labels[i]
+		r.Addresses = slices.Clone(r.Addresses)
+		for i, name := range r.Addresses {
+			r.Addresses[i] = labels[slices.Index(proxies, name)]
 		}
-		all = append(all, traffic.Decision{At: r.Time.UTC().Truncate(time.Millisecond), Change: r.To, Reason: printable(r.Text())})
+		all = append(all, traffic.Decision{At: r.Time.UTC().Truncate(time.Millisecond), Change: string(r.Action), Reason: printable(r.Text())})
 	}
 	return all
 }
@@ -86,7 +88,9 @@ func gather(j *Journal, store *lease.Memory) map[string]*Facts {
 		f.ByChance = store.History().IsChance(target)
 		f.addCooldowns(cooling[target], j)
 		f.Banned, f.Unreached = slices.DeleteFunc(f.Banned, gone), slices.DeleteFunc(f.Unreached, gone)
+		f.MayBeBanned = slices.DeleteFunc(f.MayBeBanned, gone)
 		sortNamed(f.Banned)
+		sortNamed(f.MayBeBanned)
 		slices.SortFunc(f.Flaky, func(a, b Proxy) int { return strings.Compare(a.Name, b.Name) })
 		slices.SortFunc(f.Unreached, func(a, b Proxy) int { return cmp.Or(a.Since.Compare(b.Since), strings.Compare(a.Name, b.Name)) })
 	}

@@ -119,7 +119,7 @@ func (j *Journal) Reported(proxy *lease.Candidate, report lease.Report, sent tim
 		if ok {
 			t.serve(report.Took)
 			r.answered(p, now)
-			r.accept(reported, p)
+			r.accept(reported, p, now)
 			return
 		}
 		t.Refusals++

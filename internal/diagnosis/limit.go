@@ -2,7 +2,7 @@ package diagnosis
 
 import (
 	"fmt"
-	"slices"
+	"net/http"
 	"time"
 
 	"github.com/proxyfleet/fleet/traffic"
@@ -17,12 +17,12 @@ const stalledAfter = 15 * time.Second
 // limit finds a site whose limit holds the crawl back now. Refusals alone show none: they may be chance, bad URLs or an outage.
 func (f *Facts) limit() (one finding) {
 	m, learned := f.Minute, f.Learned
-	held := learned.Confirmed && f.waitsForTarget()
+	held := learned.Confirmed && f.waitsForTarget() && f.slowdownHelps()
 	switch {
 	case f.quotaHolds():
 		one = f.quota()
 	case held && learned.AtOnce > 0:
-		one = found(traffic.Slowed, "limit_at_once", f.site()+" limits concurrent requests",
+		one = found(traffic.Slowed, "limit_at_once", f.site()+" seems to limit concurrent requests",
 			fmt.Sprintf("The fleet keeps at most %s in flight per address. %s", count(learned.AtOnce, "request", "requests"), unknownScope), tryAddresses)
 	case held && learned.Interval > 0:
 		one = f.rate()
@@ -34,6 +34,13 @@ func (f *Facts) limit() (one finding) {
 		one.state = traffic.Failing
 	}
 	return one
+}
+
+// slowdownHelps reports whether refusals are rare at the present pace. A bot check goes on refusing its share. The block after a limit refuses
+// everything for a while.
+func (f *Facts) slowdownHelps() bool {
+	const rare = 5
+	return f.Latest.isRefusedUnder(rare) || f.Minute.isRefusedUnder(rare) || f.stalled()
 }
 
 // slowdown finds a pace that holds the crawl back, and is not known to help.
@@ -50,7 +57,8 @@ func (f *Facts) slowdown() finding {
 		return finding{}
 	}
 	return found(traffic.Slowed, "slowdown", "The fleet has slowed down after refusals from "+f.site(),
-		fmt.Sprintf("%s Each address may send %s. It is not yet known whether that reduces refusals.", f.progress(), pace),
+		fmt.Sprintf("%s Each address may send %s. It is not yet known whether that reduces refusals, as it would at a rate limit.", f.progress(), pace)+
+			choose(len(f.MayBeBanned) > len(f.Banned), " "+f.banSuspicion(), ""),
 		choose(f.Minute.unserved() == 0, "No action is needed. ", "")+"The fleet speeds up again unless the refusals return.")
 }
 
@@ -60,7 +68,11 @@ func (f *Facts) stalled() bool {
 
 func (f *Facts) progress() string {
 	m := f.Minute
-	text := "In the last minute: " + count(m.pages(), "page", "pages") + " and " + count(m.refusals(), "refusal", "refusals") + "."
+	text := "In the last minute: " + count(m.pages(), "page", "pages") + " and " + count(m.refusals(), "refusal", "refusals")
+	if m.Denied > 0 && m.Errors == 0 && f.Status >= http.StatusBadRequest {
+		text += fmt.Sprint(", most recently with status ", f.Status)
+	}
+	text += "."
 	if f.stalled() {
 		text += " The site has refused every attempt for " + span(f.Now.Sub(f.Series.Since)) + "."
 	}
@@ -79,17 +91,18 @@ func (f *Facts) rate() finding {
 	s, pace := f.Scope, "The learned pace is one request every "+span(f.Learned.Interval)+" per address. "
 	switch {
 	case s.isShared() && s.uneven:
-		return found(traffic.Slowed, "limit_per_network", f.site()+" shares one rate limit across some addresses",
+		return found(traffic.Slowed, "limit_per_network", f.site()+" seems to share one rate limit across some addresses",
 			pace+"Some addresses are refused after far fewer pages than others, which suggests a limit per subnet.",
 			"More addresses would help only if they are in different subnets.")
 	case s.isShared():
-		return found(traffic.Slowed, "limit_in_total", f.site()+" shares one rate limit across "+choose(s.widespread, "all", "several")+" addresses",
+		return found(traffic.Slowed, "limit_in_total", f.site()+" seems to share one rate limit across "+choose(s.widespread, "all", "several")+" addresses",
 			pace+"The site refuses some addresses while it still serves busier ones.", noAddresses)
 	case s.isOwn():
-		return found(traffic.Slowed, "limit_per_address", f.site()+" has a per-IP rate limit",
+		return found(traffic.Slowed, "limit_per_address", f.site()+" seems to have a per-IP rate limit",
 			pace+f.yield()+"The site refuses the busiest addresses and keeps serving the others.", f.moreAddresses())
 	}
-	return found(traffic.Slowed, "limit", f.site()+" is rate-limiting requests", pace+unknownScope, tryAddresses)
+	certain := f.RefusalsEnd && f.Minute.isRefusedUnder(2*lossShare)
+	return found(traffic.Slowed, "limit", f.site()+choose(certain, " is", " seems to be")+" rate-limiting requests", pace+unknownScope, tryAddresses)
 }
 
 // yield says what the fleet can get. The learned pace keeps trying shorter intervals, so it counts only as far as pages bear it out.
@@ -129,38 +142,4 @@ func (f *Facts) delays(limited bool) finding {
 		fmt.Sprintf("In the last minute, %d attempts took far longer than usual and were replaced by hedged requests through another proxy.", m.Late),
 		"These pages may just be slow. If they are fast from another address, the site may be throttling busy addresses: "+
 			"crawl more slowly, or add proxies. If it is always the same proxies, replace them.")
-}
-
-// banned finds the proxies that are out of use for a long time.
-func (f *Facts) banned() finding {
-	n := len(f.Banned)
-	if n == 0 || f.Minute.requests() == 0 && f.usable() > 0 {
-		return finding{}
-	}
-	served := 0
-	for _, p := range f.Banned {
-		if p.Served {
-			served++
-		}
-	}
-	one := found(traffic.Slowed, "banned", fmt.Sprintf("%s has banned %d of %s", f.site(), n, count(max(n, f.Healthy), "proxy", "proxies")),
-		f.banEvidence(),
-		"If too few proxies remain, replace those that stay banned."+hintCooldowns)
-	if f.usable() == 0 {
-		one.state, one.Cause = traffic.Failing, "No usable proxies remain for "+f.site()
-	}
-	if 2*served > n {
-		one.Evidence += choose(n == 1, " It", " They") + " worked on this site before the ban."
-		one.Remedy = "Set " + f.anInterval() + " in the target's rule to crawl more slowly: at this rate, new proxies may be banned too." + hintClear
-	}
-	return one
-}
-
-// banEvidence names the banned proxies. Those without a cooldown are about to be tried again.
-func (f *Facts) banEvidence() string {
-	next := slices.MinFunc(f.Banned, func(a, b Proxy) int { return a.Until.Compare(b.Until) }).Until
-	if next.IsZero() {
-		return fmt.Sprintf("It keeps refusing %s. The fleet tries again after each cooldown.", names(f.Banned))
-	}
-	return fmt.Sprintf("In cooldown: %s. The next cooldown ends in %s.", names(f.Banned), span(next.Sub(f.Now)))
 }

@@ -46,10 +46,11 @@ func (f *Facts) quota() finding {
 	}
 	switch {
 	case q.Shared:
-		return found(traffic.Slowed, "limit_in_total", f.site()+" shares one rate limit across all addresses",
+		return found(traffic.Slowed, "limit_in_total", f.site()+" advertises a rate limit that all addresses seem to share",
 			evidence+" Requests from every address count against it.", noAddresses)
 	case f.Used > 1 && !f.Scope.isShared():
-		return found(traffic.Slowed, "limit_per_address", f.site()+" has a per-IP rate limit", evidence, f.moreAddresses())
+		return found(traffic.Slowed, "limit_per_address", f.site()+" advertises what seems to be a per-IP rate limit", evidence,
+			"If the quota is that of an API key or account, crawl at this rate. Otherwise: "+f.moreAddresses())
 	}
-	return found(traffic.Slowed, "limit", f.site()+" is rate-limiting requests", evidence+" "+unknownScope, tryAddresses)
+	return found(traffic.Slowed, "limit", f.site()+" advertises a rate limit", evidence+" "+unknownScope, tryAddresses)
 }

@@ -1,6 +1,7 @@
 package diagnosis
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
 	"time"
@@ -12,6 +13,8 @@ import (
 const (
 	// The last minute is the current slot and those before it.
 	slots, slotLength = 12, 5 * time.Second
+	// latestAnswers are enough to tell frequent refusals from rare ones.
+	latestAnswers = 40
 	// maxProxies bounds the pairs of one target.
 	maxProxies = maxPairs / 4
 	// maxObstacles are kept, until no request has waited for obstacleMemory.
@@ -56,6 +59,7 @@ type record struct {
 	suspect      traffic.Suspect
 	suspectProxy string
 	status       int
+	refusalEnded time.Time // see Facts.RefusalsEnd
 	oddAt        time.Time // of the latest odd status
 	reportedAt   time.Time // of the latest page that a client has reported from a tunnel
 
@@ -75,6 +79,7 @@ type pair struct {
 	erring         bool // its latest failure was an error of the site, which it has thus reached
 	detected       bool // its latest reported refusal was, so that a short cooldown is a rest
 	served         [witnesses]bool
+	refusedAt      time.Time      // of its first refusal that no later page has followed
 	refusedIn      [witnesses]int // the number of the last series with it, plus one
 	run            refusalRun
 	statuses       statusCount
@@ -133,12 +138,17 @@ func (r *record) answered(p *pair, now time.Time) {
 	r.lastAnswer, p.reached, p.failures = now, true, 0
 }
 
-func (r *record) accept(witness int, p *pair) {
+func (r *record) accept(witness int, p *pair, now time.Time) {
+	if !p.refusedAt.IsZero() && now.Sub(p.refusedAt) >= settleTime { // an earlier page may have been under way
+		r.refusalEnded = now
+		p.refusedAt = time.Time{}
+	}
 	p.served[witness], r.series[witness] = true, Series{Served: true}
 	r.number[witness]++
 }
 
 func (r *record) refuse(witness int, p *pair, n int64, now time.Time) *Series {
+	p.refusedAt = cmp.Or(p.refusedAt, now)
 	s := &r.series[witness]
 	if s.Refusals == 0 {
 		s.Since = now
@@ -202,7 +212,8 @@ func (r *record) observe(o traffic.Observation, now time.Time) {
 	p.erring = p.erring || o.Result == traffic.SiteError || o.Status == http.StatusServiceUnavailable
 	switch {
 	case accepted(o):
-		if r.accept(observed, p); o.Suspect != (traffic.Suspect{}) {
+		r.accept(observed, p, now)
+		if o.Suspect != (traffic.Suspect{}) {
 			t.Suspected += o.Count
 			r.suspect, r.suspectProxy = o.Suspect, o.Proxy
 		}
@@ -272,9 +283,8 @@ func (r *record) facts(now time.Time) *Facts {
 		Span: min(now.Sub(r.began), (slots-1)*slotLength+time.Duration(now.UnixNano()%int64(slotLength))),
 	}
 	f.Reports = now.Sub(r.reportedAt) <= troubleMemory
-	for _, t := range r.minute {
-		f.Minute = f.Minute.plus(t)
-	}
+	f.RefusalsEnd = now.Sub(r.refusalEnded) <= time.Minute
+	f.Minute, f.Latest = r.sums()
 	if f.Series == (Series{}) || f.Minute.Requests == 0 && f.Minute.Served+f.Minute.Refusals > 0 {
 		f.Series = r.series[reported]
 	}
@@ -291,6 +301,17 @@ func (r *record) facts(now time.Time) *Facts {
 	return f
 }
 
+// sums returns Facts.Minute and Facts.Latest.
+func (r *record) sums() (minute, latest Tally) {
+	for age := range int64(slots) {
+		minute = minute.plus(r.minute[(slotOf(r.advanced)+slots-age)%slots])
+		if latest.answered()+latest.refusals() < latestAnswers {
+			latest = minute
+		}
+	}
+	return minute, latest
+}
+
 func (r *record) addProxies(f *Facts) {
 	for name, p := range r.proxies {
 		if f.Now.Sub(p.used) <= time.Minute {
@@ -305,6 +326,9 @@ func (r *record) addProxies(f *Facts) {
 		f.MayRotate = f.MayRotate || p.mayRotate
 		if f.Now.Sub(p.run.last) <= troubleMemory && r.staysRefused(p, f.Now) {
 			f.Banned = append(f.Banned, Proxy{Name: name, Since: p.run.first, Served: p.wasServed()})
+		}
+		if r.mayStayRefused(p, f.Now) {
+			f.MayBeBanned = append(f.MayBeBanned, Proxy{Name: name})
 		}
 		if r.isUnreached(p, f.Now) {
 			f.Unreached = append(f.Unreached, Proxy{Name: name, Since: p.since, Served: p.reached})

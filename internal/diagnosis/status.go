@@ -155,7 +155,7 @@ func (f *Facts) blockStatus() finding {
 		whom = fmt.Sprintf("%d of %d proxies", n, n+odd.Others)
 		evidence = fmt.Sprintf("Most responses through %s have this status, which the other proxies rarely or never get.", names(odd.Blocked))
 	}
-	one := found(traffic.Failing, "block_status", fmt.Sprintf("%s may be blocking %s with status %d", f.site(), whom, odd.Status), evidence,
+	one := found(f.stateAfter(f.Minute.Pageless+f.Minute.lost()), "block_status", fmt.Sprintf("%s may be blocking %s with status %d", f.site(), whom, odd.Status), evidence,
 		"Check one of the responses. If the site is blocking you, add a block-page matcher, so that the fleet backs off and retries through another proxy.")
 	return f.withRule(one, fmt.Sprint("blockedStatus=", odd.Status))
 }

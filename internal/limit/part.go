@@ -1,6 +1,9 @@
 package limit
 
-import "strings"
+import (
+	"strconv"
+	"strings"
+)
 
 // partMark separates a target from the name of one of its parts.
 const partMark = " part:"
@@ -41,10 +44,29 @@ func Describe(name string) string {
 	case AssetPart:
 		name = "Assets"
 	default:
-		name = "Quota " + name
+		name = describeQuota(name)
 	}
 	if outside {
 		name += ", other hosts or folders"
 	}
 	return name
+}
+
+// describeQuota spells out the names that package blame makes up: the size of a quota, or a checksum of its resource. Clients of the API choose
+// their own.
+func describeQuota(name string) string {
+	if rest, keyed := strings.CutPrefix(name, "key-"); keyed {
+		return describeQuota(rest) + ", with an API key"
+	}
+	sum, ofResource := strings.CutPrefix(name, "r")
+	if _, err := strconv.ParseUint(sum, 36, 32); err == nil && ofResource && len(sum) > 4 {
+		return "Pages with a quota of their own"
+	}
+	if _, err := strconv.Atoi(name); err == nil {
+		return "Pages with a quota of " + name
+	}
+	if name == "other" {
+		return "Pages without a known quota"
+	}
+	return "Quota " + name
 }

@@ -105,8 +105,12 @@ func printTarget(w io.Writer, t client.TargetInfo) error {
 	if d := t.Diagnosis; d != nil && len(d.Decisions) > 0 {
 		line("")
 		line("Decisions")
+		width := 0
 		for _, one := range d.Decisions {
-			b.WriteString(screen.Paragraph(fmt.Sprintf("  %s  %-17s ", one.At.Local().Format(time.TimeOnly), one.Change), one.Reason))
+			width = max(width, len(one.Change))
+		}
+		for _, one := range d.Decisions {
+			b.WriteString(screen.Paragraph(fmt.Sprintf("  %s  %-*s  ", one.At.Local().Format(time.TimeOnly), width, one.Change), one.Reason))
 		}
 	}
 	_, err := io.WriteString(w, b.String())

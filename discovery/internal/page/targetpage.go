@@ -146,7 +146,7 @@ func failuresOf(c traffic.Counts) []failureRow {
 	return []failureRow{
 		row("Site", c.FailedAtSite, "The last attempt got a refusal or a server error."),
 		row("Proxy", c.FailedAtProxy, "The last attempt did not get through, or its response broke off."),
-		row("Gateway", c.Unserved, "No proxy was free in time, so nothing was sent."),
+		row("Gateway", c.Unserved, "No proxy was free in time, or the gateway was at a limit, so nothing was sent."),
 		row("Client", max(0, c.Requests-c.Successes-c.FailedAtSite-c.FailedAtProxy-c.Unserved), "The client left before the end."),
 	}
 }

@@ -96,7 +96,7 @@ func (b *bans) review() {
 func (b *bans) set(to banVerdict, evidence string) {
 	b.verdict = to
 	if shown := to == bansConfirmed && b.reported > b.returned; shown != b.shown {
-		names := map[bool]string{false: "bans in doubt", true: "bans confirmed"}
+		names := map[bool]string{false: "bans in doubt", true: "bans suspected"}
 		b.log.Change(names[b.shown], names[shown], decision.Because("%s; %d of %d blamed ones have returned", evidence, b.returned, b.reported))
 		b.shown = shown
 	}

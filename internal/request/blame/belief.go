@@ -44,6 +44,7 @@ func (s *site) setBelief(to beliefState, why decision.Reason, now time.Time) {
 	case believing:
 		s.belief = belief{}
 	case awaiting:
+		s.log.Act(decision.Paused, why.For("only the refused URLs, for about %v", limitWait))
 		s.belief = belief{began: now, until: now.Add(limitWait), next: now.Add(limitWait), since: s.attempts, state: awaiting}
 	case refuted:
 		s.belief.state = refuted
@@ -60,7 +61,7 @@ func (s *site) pauseLimited(refusals []*refusal, now time.Time) bool {
 	if s.belief.state != believing {
 		return false
 	}
-	s.setBelief(awaiting, describe(refusals, ", which may be a slow limit"), now)
+	s.setBelief(awaiting, describe(refusals, ", which may be a rate limit"), now)
 	for _, r := range refusals {
 		if r.isBelievable() {
 			r.wait = waiting

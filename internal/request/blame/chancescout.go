@@ -76,9 +76,16 @@ func (v *Visit) beginTestIfDue(a Answer, at *address, now time.Time) {
 	c.scout.seen = now
 }
 
+// recordTest records the result of a test that is ending, if there is one.
+func (v *Visit) recordTest(why decision.Reason) {
+	if v.site.chance.state == chanceTest {
+		v.site.log.Act(decision.Tested, why.For("one address at full speed"))
+	}
+}
+
 // dismissRefusals keeps the refusals so far from pausing the test or slowing its scout.
 func (v *Visit) dismissRefusals(now time.Time) {
-	s, why := v.site, decision.Because("the refusals may be chance")
+	s, why := v.site, decision.Because("the site may refuse at random, which one address now tests")
 	for _, r := range s.refusals {
 		r.state = max(r.state, provisional)
 		r.wait = noWait
@@ -106,8 +113,8 @@ func (v *Visit) watchScout(a Answer, at *address, now time.Time) {
 	}
 	switch {
 	case c.scout.hasFailed(&c.share, now):
-		v.setChance(noChance, decision.Because("the share of refusals grew after %v of the scout, so the slowdown stays", decision.N(c.scout.pages, "page")), now)
+		v.setChance(noChance, decision.Because("more requests were refused after %v, so the slowdown stays", decision.N(c.scout.pages, "page")), now)
 	case c.scout.pages >= scoutPages && now.Sub(c.since) >= scoutTime && c.share.Rise() < 1:
-		v.setChance(byChance, decision.Because("the scout fetched %d pages at full speed, and was refused no more often than at a slow pace", c.scout.pages), now)
+		v.setChance(byChance, decision.Because("it fetched %d pages, and was refused no more often than at a slow pace", c.scout.pages), now)
 	}
 }

@@ -168,17 +168,37 @@ func (c check) cause() cause {
 	return causeSite
 }
 
-// evidence returns the end of a reason. canary is the answer that the canary request has had, even if Canary leaves it out.
-func (c check) evidence(canary classify.Kind) string {
+// reasonToResume says why the cause is causeURLs.
+func (c check) reasonToResume() string {
 	switch {
 	case c.Canary.Succeeded():
-		return "but a canary request was served"
+		return "the site served a canary request"
 	case c.OthersServed:
-		return "while other clients are served"
+		return "the site served other clients"
+	}
+	return "the pause has not helped, and the pages may be private"
+}
+
+// evidence returns the end of the reason for a hold that goes on. canary is the answer that the canary request has had, even if Canary leaves it out.
+func (c check) evidence(a Answer, canary classify.Kind) string {
+	switch {
+	case c.OthersServed:
+		return "while other clients are served, so only this client waits"
 	case canary.Succeeded():
 		return "but a canary request without the client's cookie or key was served"
 	case canary == classify.None:
-		return "and no canary request shows why"
+		return a.suspicion()
 	}
-	return "and a canary request does no better"
+	return "and a canary request failed too, " + a.suspicion()
+}
+
+// suspicion says why a site may give this answer to all requests.
+func (a Answer) suspicion() string {
+	switch {
+	case a.Overloaded() || !a.Kind.Refuses():
+		return "so the site may be down"
+	case a.Kind == classify.Limited:
+		return "so all addresses may be at a rate limit"
+	}
+	return "so the site may be refusing all addresses"
 }

@@ -28,6 +28,13 @@ func (v *Visit) setHold(of *subject, c cause, why decision.Reason) {
 		of.hold = nil
 	}
 	v.site.log.Change(from, of.hold.state(), why)
+	switch {
+	case from == of.hold.state():
+	case of.hold == nil:
+		v.site.log.Act(decision.Resumed, why)
+	default:
+		v.site.log.Act(decision.Paused, why)
+	}
 }
 
 // dropStaleHolds ends the holds that no page will end.
@@ -59,14 +66,11 @@ func (v *Visit) beginHoldIfDue(pauseFailed bool, now time.Time) {
 		return
 	}
 	first := refusals[0]
-	of, conclusion := &c.subject, ", and no page arrived"
+	of := &c.subject
 	if slices.ContainsFunc(refusals, func(r *refusal) bool { return r.caller != c.name }) {
 		of = &s.subject
 	}
-	if s.served > first.number[ofSite] {
-		conclusion = ", between pages"
-	}
-	v.setHold(of, causeUnknown, describe(refusals, conclusion))
+	v.setHold(of, causeUnknown, describe(refusals, ""))
 	s.bans.noteHold(first.number[ofSite])
 	age := min(now.Sub(first.at), checkTime) // a cluster may reach far back, with pages in between
 	*of.hold = hold{host: first.host, first: first.number[ofSite], since: s.attempts, began: now.Add(-age), started: now, next: now.Add(v.firstTest(first)), afterPause: afterPause}
@@ -210,10 +214,10 @@ func (v *Visit) applyCause(h *subject, l level, a Answer, canary classify.Kind, 
 	case causeURLs:
 		return v.blameURLs(h, c, a, now)
 	case causeAddress:
-		v.setHold(h, cause, describe(series, ", so that address is blamed"))
+		v.setHold(h, cause, describe(series, ", so only that address waits"))
 		return Verdict{Confirmed: s.confirm(series)}
 	default:
-		v.setHold(h, cause, describe(series, ", "+c.evidence(canary)))
+		v.setHold(h, cause, describe(series, ", "+c.evidence(a, canary)))
 		v.planTest(h.hold, a, now)
 		v.searchLongList(h.hold, a, now)
 		return Verdict{Held: true, Confirmed: v.continueHold(h.hold, series, a, now)}
@@ -254,7 +258,9 @@ func (v *Visit) blameURLs(h *subject, c check, a Answer, now time.Time) Verdict 
 	case h.hold.cause == causeSite: // the outage is over, and a new series needs a new check
 		h.served = h.attempts
 	case pause > 0 && s.served <= h.hold.since:
-		s.log.Change(h.hold.state(), "pause extended", decision.Because("the refusals go on, and some blocks end only after %v without a request", pause))
+		why := describe(h.suspected(), ", and some sites refuse until the requests stop")
+		s.log.Change(h.hold.state(), "pause extended", why)
+		s.log.Act(decision.Paused, why)
 		s.canary.pauseEnd = now.Add(pause)
 		h.hold.next = s.canary.pauseEnd
 		h.hold.searches = maxSearches
@@ -268,7 +274,7 @@ func (v *Visit) blameURLs(h *subject, c check, a Answer, now time.Time) Verdict 
 		}
 	}
 	v.address(a.Proxy, now).reported = false
-	v.setHold(h, causeURLs, decision.Because("the refusals go on, %s", c.evidence(c.Canary)))
+	v.setHold(h, causeURLs, decision.Because("after %v, %s", now.Sub(h.hold.started), c.reasonToResume()))
 	return Verdict{Held: held}
 }
 

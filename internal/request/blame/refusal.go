@@ -140,17 +140,19 @@ func (r *refusal) isOfAddress() bool {
 
 func (r *refusal) deniesNewAddress() bool { return r.address.served == 0 && r.Kind.Denies() }
 
-// answerName returns what a site has answered, for a reason.
-func answerName(kind classify.Kind, overloaded bool) string {
+// answerName names the answer for people.
+func (r Refusal) answerName() string {
 	switch {
-	case overloaded:
+	case r.Overloaded:
 		return "503"
-	case kind == classify.Limited:
+	case r.Limit > 0: // its status may be 403
+		return "a refusal for a spent quota"
+	case r.Kind == classify.Limited:
 		return "429"
-	case kind == classify.Challenged:
+	case r.Kind == classify.Challenged:
 		return "a block page"
-	case kind == classify.Forbidden:
-		return "403"
+	case r.Kind == classify.Forbidden:
+		return "403 or 451"
 	}
 	return "no answer"
 }
@@ -159,7 +161,7 @@ func answerName(kind classify.Kind, overloaded bool) string {
 func describe(refusals []*refusal, conclusion string) decision.Reason {
 	var answers []string
 	for _, r := range refusals {
-		if name := answerName(r.Kind, r.Overloaded); !slices.Contains(answers, name) {
+		if name := r.answerName(); !slices.Contains(answers, name) {
 			answers = append(answers, name)
 		}
 	}

@@ -92,7 +92,7 @@ func (s *site) noteRepeats(r *refusal) {
 // blameURL notes that the URL of a refusal seems to be its cause.
 func (s *site) blameURL(r *refusal) {
 	r.judgeURL(urlBlamed)
-	s.setBadURLs(true, decision.Because("some URLs get %s through each address that was tried, while the site seems to work", answerName(r.Kind, r.Overloaded)))
+	s.setBadURLs(true, decision.Because("some URLs get %s through each address that was tried, while the site seems to work", r.answerName()))
 }
 
 // setBadURLs is the only function that changes badURLs.

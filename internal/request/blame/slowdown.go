@@ -109,7 +109,7 @@ func (d *slowdown) review(t *tally, log decision.Recorder) {
 		return
 	}
 	if d.state != limitProven {
-		log.Change("limit suspected", "backoffs helped", decision.Because("%v in %v since", decision.N(after.Refusals, "refusal"), decision.N(after.Attempts, "request")))
+		log.Change("limit suspected", "limit assumed", decision.Because("refusals have become rarer since the backoffs"))
 	}
 	d.unprovenFrom, d.state = 0, limitProven
 	for _, r := range claim {

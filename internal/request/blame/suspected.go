@@ -40,7 +40,9 @@ func (s *blockPageProxies) note(proxy string, a *address, suspected bool, log de
 	a.blockPages++
 	if s.doubts(a, now) && len(s.until) < 2*maxSuspects {
 		if s.until[proxy].IsZero() {
-			log.ChangeAddress(proxy, "in use", "used last", decision.Because("an address got %d pages in a row that look like block pages, while others got good ones", a.blockPages))
+			why := decision.Because("an address got %d pages in a row that look like block pages, while others got good ones", a.blockPages)
+			log.ChangeAddress(proxy, "in use", "used last", why)
+			log.ActOn(proxy, decision.UsedLast, why)
 		}
 		s.until[proxy] = now.Add(suspectTime)
 	}

@@ -95,6 +95,9 @@ func (v *Visit) Recall(proxy string) Past {
 
 // Record is like [Page.Record]. Under [lease.PaceNone] a refusal makes neither its URL nor its proxy suspect.
 func (v *Visit) Record(attempts []Attempt) {
+	if isLost(attempts) {
+		v.recordLoss(attempts)
+	}
 	if v.unpaced {
 		attempts = slices.DeleteFunc(slices.Clone(attempts), func(a Attempt) bool { return a.Compared && a.Kind != classify.Unanswered })
 	}

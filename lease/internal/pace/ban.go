@@ -109,7 +109,7 @@ func (s *site) judgeBan(a *address, now time.Time) {
 		b.cured = 0
 	case b.kind != unknownBlocks:
 	case w.size >= s.largeWave() && a.served:
-		s.setBlocking(harshLimit, decision.Because("%d of %d addresses were refused in one wave, and a backoff did not help; the pace may be the cause", w.size, len(s.addresses)))
+		s.setBlocking(harshLimit, decision.Because("addresses were refused %d times in one wave, and a backoff did not help; the pace may be the cause", w.size))
 	case max(w.size, b.wave.size) < s.smallWave() && !w.busiest && !b.restored && !b.test.failed:
 		s.acceptBans(decision.Because("an address stays refused, while busier ones are served"), now)
 	}
@@ -122,7 +122,7 @@ func (s *site) acceptBans(why decision.Reason, now time.Time) {
 	s.setBlocking(singleBans, why)
 	s.bans.cured = 0
 	s.bans.test = next
-	s.unlearn(decision.Because("the bans do not follow the pace"), now)
+	s.unlearn(decision.Because("the refused addresses seem banned for another reason than their pace"), now)
 }
 
 // endBlock takes a block that a page has ended. A short one may be chance, so it takes several of those to show a limit. A site

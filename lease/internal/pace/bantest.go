@@ -140,7 +140,8 @@ func (t *banTest) concurrency() int { return 1 + t.fetched/pauseFactor }
 func (s *site) classifyBlock(a *address, v Attempt) (known bool) {
 	switch t := &s.bans.test; {
 	case a == t.scout:
-		why := decision.Because("the scout was refused after %v at full speed, so the slowdown stays", decision.N(t.fetched, "page"))
+		why := decision.Because("it was refused after %v, so the slowdown stays", decision.N(t.fetched, "page"))
+		s.log.Act(decision.Tested, why.For("one address at full speed"))
 		s.setBanScout(nil, why)
 		s.setBlocking(harshLimit, why)
 		t.fail(v.Now)
@@ -160,7 +161,9 @@ func (s *site) advanceBanTest(a *address, v Attempt) {
 	case a == t.scout:
 		t.fetched++
 		if t.hasPassed(v.Now) {
-			s.acceptBans(decision.Because("one address fetched %d pages at full speed without a refusal", t.fetched), v.Now)
+			why := decision.Because("it fetched %d pages without a refusal", t.fetched)
+			s.log.Act(decision.Tested, why.For("one address at full speed"))
+			s.acceptBans(why, v.Now)
 		}
 	case t.due.IsZero(), v.Now.Before(t.due), t.scout != nil && v.Now.Sub(t.scout.sent) < time.Minute:
 	case s.needsBanTest() && !v.Session && a.block == nil && a.learner.interval() > 0:

@@ -14,9 +14,15 @@ const (
 	kindCount
 )
 
-// String names the answer for people.
-func (k RefusalKind) String() string {
-	return [...]string{"429", "503", "no answer", "403 or a block page"}[k]
+// answerName names the answer for people. Clients report various statuses as TooMany.
+func (r Refusal) answerName() string {
+	switch {
+	case r.Limit > 0:
+		return "a refusal for a spent quota"
+	case r.RetryAfter > 0:
+		return "a refusal with a Retry-After"
+	}
+	return [...]string{"a refusal", "503", "no answer", "403, 451 or a block page"}[r.Kind]
 }
 
 // refusalKinds has the time at which a limit of a target has last given each answer. An unrelated refusal belongs to another event, and

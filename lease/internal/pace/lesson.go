@@ -57,6 +57,7 @@ func (s *site) settle(now time.Time) {
 		s.setPace(l.learner, l.why)
 	} else {
 		s.log.ChangeAddress(l.proxy, "in use", "some slowed", decision.Because("the addresses at a refused pace slow to %v, and others keep theirs", l.learner.start))
+		s.log.Act(decision.Slowed, l.why.For("some addresses to one request every %v", l.learner.start))
 	}
 	// The address that has set the pace for new ones may have been slowed since. Far too quick a pace would get them all refused.
 	if a := s.fastest(); a != nil && a.interval() > pauseFactor*s.fresh.interval() {
@@ -161,7 +162,7 @@ func (t *Table) Tolerate(target string, now time.Time) {
 	}
 	s.tolerant = true
 	s.scout.cheap = true
-	s.leavePaces(decision.Because("the site does not ban for repeated refusals"), now)
+	s.leavePaces(decision.Because("the site keeps serving addresses that it has often refused"), now)
 }
 
 // Unlearn takes the news that proxies have caused the silence of a target. It undoes the slowdowns, unless the target has refused in other ways.
@@ -169,7 +170,7 @@ func (t *Table) Tolerate(target string, now time.Time) {
 // TestStalls/flaky-tunnels of internal/tests/yield fails without this.
 func (t *Table) Unlearn(target string, now time.Time) {
 	if s := t.sites[target]; s != nil && s.isLimiting && s.refusalKinds == (refusalKinds{Silent: s.refusalKinds[Silent]}) {
-		s.unlearn(decision.Because("as many requests get no answer at a slow pace, so the proxies are flaky"), now)
+		s.unlearn(decision.Because("as many requests get no answer at a slow pace, so the proxies may be flaky"), now)
 	}
 }
 

@@ -68,8 +68,12 @@ func (t *Table) Spent(v Attempt, q Stated) (believed bool) {
 		return false
 	}
 	a := s.address(v)
-	s.log.ChangeAddress(a.proxy, "in use", "quota spent", decision.Because("the site states that its quota of %d is spent for %v", q.Limit, q.Reset))
-	if !q.Shared {
+	why := decision.Because("the site states that a quota of %v is spent for %v", decision.N(q.Limit, "request"), q.Reset)
+	s.log.ChangeAddress(a.proxy, "in use", "quota spent", why)
+	if q.Shared {
+		s.log.Act(decision.Paused, why.For("one client"))
+	} else {
+		s.log.ActOn(a.proxy, decision.Cooldown, why)
 		a.quota.Spend(q.Limit, q.Reset, v.Now)
 		a.derived = false
 	}
@@ -175,7 +179,9 @@ func (a *address) deriveQuota() {
 //
 // TestAQuotaThatDoesNotBindHoldsNoProxyBack of package lease fails without this.
 func (s *site) dropQuotas(now time.Time) {
-	s.log.Change("quota", "quota ignored", decision.Because("the site serves more than its quota"))
+	why := decision.Because("the site serves more than its quota")
+	s.log.Change("quota", "quota ignored", why)
+	s.log.Act(decision.SpedUp, why)
 	s.quotasFrom = now.Add(TTL)
 	for _, a := range s.addresses {
 		a.quota, a.derived = limit.Quota{}, false

@@ -63,7 +63,7 @@ func (s *site) advanceScout(a *address, v Attempt) {
 	case c.address == a:
 		c.pages++
 		if s.hasPassed(a, v.Now) {
-			s.leavePaces(decision.Because("one address fetched %d pages ahead of the pace without a refusal", c.pages), v.Now)
+			s.leavePaces(decision.Because("in a test, one address fetched %d pages at a faster pace without a refusal", c.pages), v.Now)
 		}
 	case c.address != nil && v.Now.Sub(c.address.sent) < TTL/4, v.Now.Before(c.due):
 	case s.mayScout(a, v):

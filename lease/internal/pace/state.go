@@ -17,12 +17,16 @@ func (s *site) setPace(to learner, why decision.Reason) {
 		from = "pace of " + amount.Duration(before)
 	}
 	switch {
+	case before == 0 && after == 0:
 	case after == 0:
 		s.log.Change(from, "full speed", why)
+		s.log.Act(decision.FullSpeed, why)
 	case after.Round(time.Microsecond) > before.Round(time.Microsecond): // learner.hurried keeps the interval but for rounding
 		s.log.Change(from, "slowed to "+amount.Duration(after), why)
+		s.log.Act(decision.Slowed, why.For("to one request every %v per address", after))
 	default:
 		s.log.Change(from, "speeding up", why)
+		s.log.Act(decision.SpedUp, why)
 	}
 	s.fresh = to
 }
@@ -77,12 +81,25 @@ func (s *site) setBlock(a *address, b *block, why decision.Reason) {
 	a.block = b
 }
 
+// recordBackoff tells the user about the backoff of an address. A block that lasts has its own record.
+func (s *site) recordBackoff(a *address, r Refusal, backoff time.Duration, now time.Time) {
+	why := decision.Because("an address got %s", r.answerName())
+	if length := now.Sub(a.block.began); length >= banAfter && s.served.After(now.Add(-length/2)) {
+		why = decision.Because("an address still got %s after %v, while others were served, so it may be banned or out of quota", r.answerName(), length)
+	} else if r.RetryAfter >= banMemory {
+		why = decision.Because("an address got a refusal with a long Retry-After, so it may be banned or out of quota")
+	}
+	s.log.ActOn(a.proxy, decision.Cooldown, why.For("for %v", backoff))
+}
+
 // judgeSpeed returns the result of speeds.judge.
 func (s *site) judgeSpeed(a *address, took time.Duration, follows bool) time.Duration {
 	before := a.speed.lag
 	lag := s.speeds.judge(&a.speed, took, follows, len(s.addresses))
 	if before == 0 && lag > 0 {
-		s.log.ChangeAddress(a.proxy, "in use", "used last", decision.Because("an address took %v for a page, and others take %v", took, s.speeds.usual))
+		why := decision.Because("an address took %v for a page, and others take %v", took, s.speeds.usual)
+		s.log.ChangeAddress(a.proxy, "in use", "used last", why)
+		s.log.ActOn(a.proxy, decision.UsedLast, why)
 	}
 	return lag
 }
@@ -96,18 +113,25 @@ func (c *concurrency) set(most int, log decision.Recorder, why decision.Reason) 
 		return strconv.Itoa(n) + " at a time"
 	}
 	log.Change(name(c.most), name(most), why)
+	switch {
+	case most == c.most:
+	case most == 0:
+		log.Act(decision.SpedUp, why.For("to any number of concurrent requests"))
+	default:
+		log.Act(decision.LimitedConcurrency, why.For("to %v per address", decision.N(most, "request")))
+	}
 	c.most = most
 }
 
 // reasonOf describes the refusal that begins the block of an address. The answer is part of the format, so that only the same ones are counted
 // together.
 func reasonOf(a *address, r Refusal) decision.Reason {
-	got := "an address got " + r.Kind.String()
+	got := "an address got " + r.answerName()
 	switch {
 	case r.RetryAfter > 0:
-		return decision.Because(got+" after %v, with a Retry-After of %v", decision.N(a.cycle.pages, "page"), r.RetryAfter)
+		return decision.Because("an address was refused after %v, with a Retry-After of %v, which suggests a rate limit", decision.N(a.cycle.pages, "page"), r.RetryAfter)
 	case !a.served:
 		return decision.Because(got + " before its first page")
 	}
-	return decision.Because(got+" after %v, at one request every %v", decision.N(a.cycle.pages, "page"), a.gap)
+	return decision.Because(got+" after %v, at one request every %v, which may be a rate limit", decision.N(a.cycle.pages, "page"), a.gap)
 }

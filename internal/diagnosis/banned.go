@@ -1,0 +1,66 @@
+package diagnosis
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/traffic"
+)
+
+const replaceBanned = "If too few proxies remain, replace those that stay banned." + hintCooldowns
+
+// banned finds the proxies that are out of use for a long time.
+func (f *Facts) banned() finding {
+	n := len(f.Banned)
+	if n == 0 || f.Minute.requests() == 0 && f.usable() > 0 {
+		return finding{}
+	}
+	served := 0
+	for _, p := range f.Banned {
+		if p.Served {
+			served++
+		}
+	}
+	one := found(traffic.Slowed, "banned", fmt.Sprintf("%s %s banned %d of %s", f.site(), choose(f.bansAreCertain(), "has", "may have"), n, count(max(n, f.Healthy), "proxy", "proxies")),
+		f.banEvidence(),
+		replaceBanned)
+	if n+len(f.Unreached) >= f.Healthy && f.usable() == 0 { // the others may only be in a backoff
+		one.state, one.Cause = traffic.Failing, "No usable proxies remain for "+f.site()
+	} else if f.usable() == 0 {
+		one.state = f.stateAfter(f.Minute.lost() + f.Minute.unserved())
+	}
+	if 2*served > n {
+		one.Evidence += choose(n == 1, " It", " They") + " worked on this site before."
+		one.Remedy = "Set " + f.anInterval() + " in the target's rule to crawl more slowly: at this rate, new proxies may be banned too." + hintClear
+	}
+	return one
+}
+
+// suspectedBans finds proxies that stay refused although the others are served at full speed, so that a limit is unlikely.
+func (f *Facts) suspectedBans() finding {
+	n := len(f.MayBeBanned)
+	if n == 0 || f.Learned != (lease.LearnedPace{}) || f.Minute.requests() == 0 {
+		return finding{}
+	}
+	return found(traffic.Slowed, "banned", fmt.Sprintf("%s may have banned %d of %s", f.site(), n, count(max(n, f.Healthy), "proxy", "proxies")),
+		f.banSuspicion(), replaceBanned)
+}
+
+func (f *Facts) banSuspicion() string {
+	return "The site keeps refusing " + names(f.MayBeBanned) + " while it serves others, which may be a ban."
+}
+
+// bansAreCertain reports whether the site refuses only for bans. In its first seconds, a bot check has not yet served a proxy that it has refused.
+func (f *Facts) bansAreCertain() bool {
+	return !f.RefusalsEnd && (f.Span >= stalledAfter || f.Minute.Denied <= several*int64(len(f.Banned)))
+}
+
+// banEvidence names the banned proxies. Those without a cooldown are about to be tried again.
+func (f *Facts) banEvidence() string {
+	next := slices.MinFunc(f.Banned, func(a, b Proxy) int { return a.Until.Compare(b.Until) }).Until
+	if next.IsZero() {
+		return fmt.Sprintf("It keeps refusing %s. The fleet tries again after each cooldown.", names(f.Banned))
+	}
+	return fmt.Sprintf("In cooldown: %s. The next cooldown ends in %s.", names(f.Banned), span(next.Sub(f.Now)))
+}
