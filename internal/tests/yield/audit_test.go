@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/diagnosis"
 	"github.com/proxyfleet/fleet/internal/request/route"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/leasehttp"
@@ -34,9 +35,10 @@ const defaultWait = time.Minute
 //   - All leases come back.
 //   - The counted bytes equal those on the connections.
 type audit struct {
-	t     *testing.T
-	site  *site
-	store *lease.Memory
+	t       *testing.T
+	site    *site
+	store   *lease.Memory
+	journal *diagnosis.Journal // gets the counts for [statements], or is nil
 
 	posts              atomic.Int64
 	measured, reported byteCounts
@@ -55,10 +57,6 @@ type ownError struct {
 	host, path  string
 	at, waitEnd time.Duration
 	err         string
-}
-
-func newAudit(t *testing.T, s *site, store *lease.Memory) *audit {
-	return &audit{t: t, site: s, store: store}
 }
 
 // roundTrip sends the request for a path, and notes what the checks need.
@@ -128,6 +126,9 @@ func (a *audit) AddTraffic(_ context.Context, b traffic.Batch) error {
 }
 
 func (a *audit) count(b traffic.Batch) {
+	if a.journal != nil {
+		a.journal.Add(b)
+	}
 	for _, e := range b.Entries {
 		a.reported.sent.Add(e.Sent)
 		a.reported.received.Add(e.Received)

@@ -56,9 +56,9 @@ func bothSides() []named {
 // refusedFromTheStart has addresses whose limit an earlier job has spent, and others that are banned.
 func refusedFromTheStart() (all []named) {
 	for _, status := range []int{http.StatusTooManyRequests, http.StatusServiceUnavailable} {
-		early := when(func(r *request) bool { return r.from%3 != 0 && r.at < seconds(10) }, refuse(status))
+		early := ofLimit.when(func(r *request) bool { return r.from%3 != 0 && r.at < seconds(10) }, refuse(status))
 		spent := crawl{answers: firstOf(early, perSecond(0.5).refusedBy(refuse(status)).behaviour()), proxies: 6, workers: 3, once: true, length: 120}
-		banned := crawl{answers: when(func(r *request) bool { return r.from%5 != 0 }, refuse(status)), proxies: 60, workers: 4, once: true, length: 120}
+		banned := crawl{answers: ofBan.when(func(r *request) bool { return r.from%5 != 0 }, refuse(status)), proxies: 60, workers: 4, once: true, length: 120}
 		all = append(all,
 			named{fmt.Sprint("start-spent-", status), goal{percent: 75, allowed: 360}, spent},
 			named{fmt.Sprint("start-banned-", status), goal{percent: 75, allowed: banned.ideal()}, banned})
@@ -69,8 +69,8 @@ func refusedFromTheStart() (all []named) {
 // steeredCrawls send POSTs, which get no retry.
 func steeredCrawls() []named {
 	budget := perWindow(7, 3600).refusedBy(refuse(403)).blocking(1, 3600, refusing).behaviour() // an even rotation needs four
-	few := when(func(r *request) bool { return r.from%50 == 0 }, refuse(403))
-	half := when(func(r *request) bool { return r.from%2 == 0 }, refuse(403))
+	few := ofBan.when(func(r *request) bool { return r.from%50 == 0 }, refuse(403))
+	half := ofBan.when(func(r *request) bool { return r.from%2 == 0 }, refuse(403))
 	clone := crawl{answers: half, proxies: 40, workers: 1, once: true, job: 45, posts: true}
 	clone.url = func(n int) (string, string) { // as git does: a GET, and then two POSTs
 		if n%3 == 0 {
@@ -100,7 +100,7 @@ func newHosts() []named {
 		}
 	}
 	regular := func(r *request) bool { return !r.exits[r.from].paid }
-	unwanted := when(func(r *request) bool { return regular(r) && isShop(r) }, refuse(429))
+	unwanted := ofBan.when(func(r *request) bool { return regular(r) && isShop(r) }, refuse(429))
 	served, spared := goal{percent: 50, allowed: 480, lost: 0.05}, goal{percent: 95, allowed: 80, lost: 1, unpaid: true}
 	return []named{
 		{"host-after-a-file", served, site(unwanted, staticIf(func(n int) bool { return n == 0 }))},
@@ -138,11 +138,11 @@ func refusedSessions() []named {
 		}
 		return slices.Contains(*banned, r.from)
 	}
-	moved := crawl{answers: when(twoInARow, refuse(429)), proxies: 30, workers: 2, sessions: true, header: ownCookie, warmUp: 240, length: 300}
+	moved := crawl{answers: ofBan.when(twoInARow, refuse(429)), proxies: 30, workers: 2, sessions: true, header: ownCookie, warmUp: 240, length: 300}
 	all := []named{{"session-banned-twice", goal{percent: 90, allowed: moved.ideal()}, moved}}
 	folders := when(func(r *request) bool { return !isDocument(r) }, page(pageTime)) // they need no login
 	for moves, length := range []int{40, 300} {                                      // a backoff beyond the wait of a session moves it, but only once
-		limited := when(func(r *request) bool { return isFirst(r) && span{10, 10 + length}.has(r.at) }, refuse(429))
+		limited := ofLimit.when(func(r *request) bool { return isFirst(r) && span{10, 10 + length}.has(r.at) }, refuse(429))
 		c := crawl{answers: firstOf(folders, limited, accounts), proxies: 30, workers: 2, sessions: true, login: true, length: length + 100}
 		all = append(all, named{fmt.Sprint("session-limited-", length), goal{ratio: 0.8, lost: 1, noBan: true, bans: moves}, c})
 	}
@@ -151,7 +151,7 @@ func refusedSessions() []named {
 
 // quickAnswers come from a few addresses: block pages that nothing recognizes, because the crawl polls one URL, or the pages of good proxies.
 func quickAnswers() []named {
-	blocked := when(func(r *request) bool { return r.from%3 == 0 }, redirect("/geo"))
+	blocked := ofBan.when(func(r *request) bool { return r.from%3 == 0 }, redirect("/geo"))
 	polled := crawl{answers: firstOf(blockPages, blocked), url: func(int) (string, string) { return shopPage(0) }, workers: 1}
 	waitingRoom := func(r *request) *answer {
 		switch {

@@ -56,7 +56,7 @@ func chanceCrawls() (all []named) {
 	})
 	vary("fallback", goal{ratio: 0.9, lost: 1}, func(c *crawl) {
 		c.exits = append(make([]exit, 10), exit{paid: true})
-		c.answers = when(func(r *request) bool { return !r.exits[r.from].paid && r.luck("score") < 0.5 }, refuse(403))
+		c.answers = ofChance.when(func(r *request) bool { return !r.exits[r.from].paid && r.luck("score") < 0.5 }, refuse(403))
 	})
 	vary("joined-by-fail2ban", goal{ratio: 0.5, noBan: true, bans: 3}, func(c *crawl) { c.answers = firstOf(changing(firstOf(), 100, fail2ban()), c.answers) })
 	vary("shared-limit-posts", goal{ratio: 0.8, lost: 0.02}, func(c *crawl) { // a pace that is still too quick looks like chance
@@ -110,7 +110,7 @@ func TestPaceNoneOutlastsURLsThatAskForLong(t *testing.T) {
 			t.Errorf("status %d for some URLs: %v", status, both)
 		}
 		c = c.with(func(c *crawl) {
-			c.answers, c.hopeless = when(func(r *request) bool { return r.from < 2 && r.at > seconds(20) }, long), nil
+			c.answers, c.hopeless = ofBan.when(func(r *request) bool { return r.from < 2 && r.at > seconds(20) }, long), nil
 		})
 		if r := c.through(t, withFleet); r.refusals > 2*2 || r.lost > 0 {
 			t.Errorf("status %d for two addresses: %d refusals, and %d lost pages", status, r.refusals, r.lost)

@@ -100,3 +100,39 @@ func TestDecisions(t *testing.T) {
 		}
 	}
 }
+
+// Users see a few rows with what the fleet did, which name the cause.
+func TestShownDecisions(t *testing.T) {
+	testenv.Simulation(t)
+	economize(t)
+	banned := func(status int) crawl {
+		return crawl{answers: ofBan.when(func(r *request) bool { return r.from < 3 && r.at > seconds(5) }, refuse(status)), proxies: 5, length: 40}
+	}
+	for name, test := range map[string]struct {
+		crawl crawl
+		want  []string
+	}{
+		"clean":         {crawlWithSeed(t, "clean", 1), nil},
+		"limit":         {crawlWithSeed(t, "limit", 1), []string{"slowed", "tested"}},
+		"outage":        {crawlWithSeed(t, "down503", 1), []string{"paused", "resumed"}},
+		"private URLs":  {crawlWithSeed(t, "fixed403", 1), []string{"gave up"}},
+		"bot check":     {crawlWithSeed(t, "hard-site", 1), []string{"slowed", "tested", "full speed"}},
+		"bans with 403": {banned(403), []string{"cooldown"}},
+		"bans with 429": {banned(429), []string{"cooldown"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			a := auditStatements(t, test.crawl, "")
+			shown, rows := a.latest[0].Decisions, map[string]int{}
+			for _, d := range shown {
+				rows[d.Change]++
+			}
+			missing := slices.ContainsFunc(test.want, func(action string) bool { return rows[action] == 0 })
+			if missing || rows["slowed"] > 1 || len(shown) > min(10, 10*len(test.want)) {
+				t.Errorf("want %q among at most ten rows, and one for all slowdowns, got %v", test.want, shown)
+			}
+			if main := a.site.truth.mainCause(); len(a.untrue) > 0 || main != "" && !a.named[main] {
+				t.Errorf("want no false statement, and the cause %q", main)
+			}
+		})
+	}
+}

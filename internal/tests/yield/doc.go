@@ -6,6 +6,7 @@
 //	go test -v ./internal/tests/yield -run Drawn -sites 200 -first 1000
 //	go test -v ./internal/tests/yield -run Fair -sites 200 -first 1000       # the same sites, by the time for one list of pages
 //	go test -v ./internal/tests/yield -run PlainGrid -cells 150 -seeds 1      # short jobs at plain limits, against tuned and adaptive delays
+//	go test -v ./internal/tests/yield -run StatementsOfDrawn -statements      # findings and decisions, checked against what each site does
 //	make compare-release                                                      # fails on a crawl that is worse than with the last release
 //
 // "make test-simulations" runs TestSample and the crawls of realsites_test.go, and "make test-backends" the long ones.

@@ -211,7 +211,7 @@ func (d *drawing) drawBlockedProxies() {
 	name, a := anyOf(d, map[string]*answer{
 		"403": refuse(403), "451": refuse(451), "challenge": challenge(403), "200": blockPage(), "302": redirect("/geo"),
 	})
-	d.parts = append(d.parts, when(func(r *request) bool { return slices.Contains(blocked, r.from) }, a))
+	d.parts = append(d.parts, ofBan.when(func(r *request) bool { return slices.Contains(blocked, r.from) }, a))
 	d.say("blocked=%dx%s", len(blocked), name)
 }
 
@@ -516,6 +516,7 @@ func (d *drawing) drawIdleQuota() {
 	count := l.behaviour()
 	d.parts = append(d.parts, func(r *request) *answer {
 		count(r)
+		r.cause, r.limit = "", nil
 		return nil
 	})
 }

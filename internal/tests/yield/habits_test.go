@@ -23,6 +23,7 @@ func when(condition func(*request) bool, a *answer) behaviour {
 func atRandom(share float64, statuses ...int) behaviour {
 	return func(r *request) *answer {
 		if r.luck("noise") < share {
+			r.cause = ofChance
 			return refuse(statuses[int(r.luck("status")*float64(len(statuses)))])
 		}
 		return nil
@@ -30,7 +31,7 @@ func atRandom(share float64, statuses ...int) behaviour {
 }
 
 func during(s span, a *answer) behaviour {
-	return when(func(r *request) bool { return s.has(r.at) }, a)
+	return ofOutage.when(func(r *request) bool { return s.has(r.at) }, a)
 }
 
 func changing(before behaviour, second int, after behaviour) behaviour {
@@ -44,7 +45,7 @@ func changing(before behaviour, second int, after behaviour) behaviour {
 
 // burning bans each address for good, at a time of its own within some seconds.
 func burning(within int, a *answer) behaviour {
-	return when(func(r *request) bool { return r.at > scale(seconds(within), chance("ban", r.seed, r.from)) }, a)
+	return ofBan.when(func(r *request) bool { return r.at > scale(seconds(within), chance("ban", r.seed, r.from)) }, a)
 }
 
 // somePages selects a share of the pages. They may come in runs, as the links of one page do.
@@ -57,7 +58,7 @@ func somePages(share float64, run int) func(seed, n int) bool {
 }
 
 func onPages(selected func(seed, n int) bool, a *answer) behaviour {
-	return when(func(r *request) bool { return !isHome(r) && selected(r.seed, r.n) }, a)
+	return ofURL.when(func(r *request) bool { return !isHome(r) && selected(r.seed, r.n) }, a)
 }
 
 func elsewhere(share float64, n int) bool { return chance("url", n) < share }
@@ -156,6 +157,7 @@ func signedLinks(share float64) behaviour {
 	return func(r *request) *answer {
 		switch _, address, signed := strings.Cut(r.path, "?for="); {
 		case signed && address != byAddress(r):
+			r.cause = ofLogin
 			return refuse(http.StatusForbidden)
 		case !signed && r.fate("signed") < share:
 			return redirect(r.path + "?for=" + byAddress(r))
@@ -170,6 +172,7 @@ func cart(r *request) *answer {
 		return refuse(http.StatusFound, "Location", r.path+"?step=2", "Set-Cookie", fmt.Sprintf("cart=%d@%d", r.n, r.from))
 	}
 	if !strings.HasSuffix(r.header.Get("Cookie"), "@"+byAddress(r)) {
+		r.cause = ofLogin
 		return refuse(http.StatusForbidden)
 	}
 	return nil
@@ -190,6 +193,7 @@ func accounts(r *request) *answer {
 	}
 	switch a := stateOf[account](r.site, "account "+name); {
 	case login && a.revoked >= 3:
+		r.cause = ofClient
 		return refuse(http.StatusForbidden)
 	case login:
 		a.cookie, a.home = fmt.Sprintf("id=%s-%d", name, r.nth), r.from
@@ -202,6 +206,7 @@ func accounts(r *request) *answer {
 		a.revoked++
 		r.bans++
 	}
+	r.cause = ofLogin
 	return refuse(http.StatusUnauthorized)
 }
 

@@ -104,10 +104,12 @@ func (l *limit) answer(r *request, m *meter) *answer {
 		m.blocked = r.at + l.block
 	}
 	if r.at < m.blocked {
+		r.truth.banned[r.from] = true
 		q.reset, q.wait = max(q.reset, m.blocked-r.at), max(q.wait, m.blocked-r.at)
 	}
 	if q.limit, q.period = l.n, l.period; l.announce != nil {
 		l.announce(r, q)
+		r.limit = l
 	}
 	switch {
 	case q.allowed:
@@ -115,11 +117,13 @@ func (l *limit) answer(r *request, m *meter) *answer {
 		return nil
 	case l.penalty == slowServing:
 		r.refusals++
+		r.limit = l
 		r.delay += 15 * time.Second
 		return nil
 	case l.retryAfter:
 		r.set("Retry-After", wholeSeconds(q.wait))
 	}
+	r.cause, r.limit = ofLimit, l
 	return l.refusal
 }
 

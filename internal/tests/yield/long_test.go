@@ -23,6 +23,6 @@ func longCrawls() []named {
 	return []named{
 		failing("long-rare", 85, atRandom(0.003, 503)),
 		failing("long-noisy", 75, atRandom(0.03, 503, 429, 403)),
-		failing("long-restarts", 70, when(restarts, refuse(503))),
+		failing("long-restarts", 70, ofOutage.when(restarts, refuse(503))),
 	}
 }

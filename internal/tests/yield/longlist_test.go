@@ -47,7 +47,7 @@ func TestWaveInALongListIsNoOutage(t *testing.T) {
 		return (*all)[r.from]
 	}
 	for _, status := range []int{http.StatusForbidden, http.StatusTooManyRequests, http.StatusServiceUnavailable} {
-		c := crawl{answers: when(banned, refuse(status)), proxies: 200, workers: 4, once: true, length: 300, seed: 1}
+		c := crawl{answers: ofBan.when(banned, refuse(status)), proxies: 200, workers: 4, once: true, length: 300, seed: 1}
 		if r := c.through(t, withFleet); r.stall > seconds(110) {
 			t.Errorf("status %d: no page arrives for %v, want at most 110 s", status, r.stall)
 		}

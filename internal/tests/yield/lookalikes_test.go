@@ -58,8 +58,8 @@ func limitedImages() []named {
 	site := func(url func(int) (string, string), workers, length int, all ...behaviour) crawl {
 		return crawl{answers: firstOf(all...), url: url, proxies: 3, workers: workers, once: true, length: length}
 	}
-	noise := when(func(r *request) bool { return isImage(r) && r.luck("noise") < 0.03 }, refuse(429))
-	hiccup := when(func(r *request) bool { return isImage(r) && span{40, 44}.has(r.at) }, refuse(503))
+	noise := ofChance.when(func(r *request) bool { return isImage(r) && r.luck("noise") < 0.03 }, refuse(429))
+	hiccup := ofOutage.when(func(r *request) bool { return isImage(r) && span{40, 44}.has(r.at) }, refuse(503))
 	banning := perSecond(0.5).blocking(10, 600, resetting).of(isImage)
 	return []named{
 		{"two-limits-1", keeping(0.85), site(inTurn(1, 1), 6, 300, pageLimit(0.5), imageLimit(0.5))},
@@ -102,7 +102,7 @@ func paidCrawls() []named {
 		}
 		c.answers = firstOf(
 			when(func(r *request) bool { return !isShop(r) }, redirect("/page/0")),
-			when(func(r *request) bool { return !r.exits[r.from].paid }, refuse(429)))
+			ofBan.when(func(r *request) bool { return !r.exits[r.from].paid }, refuse(429)))
 	})
 	unpaid := func(percent, allowed int) goal { return goal{percent: percent, allowed: allowed, unpaid: true} }
 	spent := func(l *limit) { l.spent = l.n }
@@ -138,7 +138,7 @@ func droppedConnections() []named {
 		c.think, c.gateway = time.Millisecond, true
 		return c
 	}
-	noise := when(func(r *request) bool { return r.luck("noise") < 0.2 }, hangUp)
+	noise := ofChance.when(func(r *request) bool { return r.luck("noise") < 0.2 }, hangUp)
 	return []named{
 		{"drop-bucket", keeping(floor), site(bucket.behaviour(), 4, 300)},
 		{"drop-window", keeping(floor), site(dropping(perWindow(30, 60)).behaviour(), 4, 400)},
@@ -150,7 +150,7 @@ func droppedConnections() []named {
 		{"drop-together-mild", keeping(floor), site(dropping(perSecond(6)).with(shared).behaviour(), 8, 120).with(func(c *crawl) { c.workers = 5 })},
 		{"drop-together-many", keeping(0.9), site(dropping(perSecond(3)).with(shared).behaviour(), 30, 200)},
 		{"flaky-after-outage", atLeast(floor).overSeeds(9), flaky(during(span{3, 15}, refuse(503)))},
-		{"flaky-worse-first", atLeast(floor), flaky(when(func(r *request) bool { return r.at < seconds(20) && r.luck("start") < 0.7 }, refuse(503)))},
+		{"flaky-worse-first", atLeast(floor), flaky(ofChance.when(func(r *request) bool { return r.at < seconds(20) && r.luck("start") < 0.7 }, refuse(503)))},
 		{"session-drop", keeping(0.85), site(bucket.behaviour(), 4, 200).with(inSessions)},
 		{"session-drop-ban", goal{ratio: 8, noBan: true}, site(bucket.blocking(10, 600, resetting).behaviour(), 4, 200).with(inSessions)},
 		{"session-drop-urls", keeping(0.85), badURLs(0.1, 1, hangUp).with(inSessions)},

@@ -59,16 +59,16 @@ func crawlsWithBadURLs() []named {
 		{"section503", atLeast(0.75), badURLs(0.1, 30, refuse(503))},
 		{"section403-cookie", onlyFloor(), badURLs(0.1, 30, refuse(403)).with(func(c *crawl) { c.header = oneCookie })},
 		{"tenants", atLeast(0.85), crawl{
-			answers: when(func(r *request) bool { return !isShop(r) }, refuse(429)),
+			answers: ofURL.when(func(r *request) bool { return !isShop(r) }, refuse(429)),
 			url:     mixedURLs(0.05, "api.shop.test", "/page/"), hopeless: func(_, n int) bool { return elsewhere(0.05, n) },
 		}},
 		{"one-of-five", atLeast(0.85), crawl{
-			answers:  when(func(r *request) bool { return r.host == "h0.test" }, refuse(429)),
+			answers:  ofOutage.when(func(r *request) bool { return r.host == "h0.test" }, refuse(429)),
 			url:      func(n int) (string, string) { return fmt.Sprintf("h%d.test", n%5), fmt.Sprint("/page/", n) },
 			hopeless: func(_, n int) bool { return n%5 == 0 },
 		}},
 		{"one-of-five-down", atLeast(floor), crawl{
-			answers:  when(func(r *request) bool { return r.host == "h0.test" && r.at > seconds(20) }, refuse(503)),
+			answers:  ofOutage.when(func(r *request) bool { return r.host == "h0.test" && r.at > seconds(20) }, refuse(503)),
 			url:      func(n int) (string, string) { return fmt.Sprintf("h%d.test", n%5), fmt.Sprint("/page/", n) },
 			hopeless: func(_, n int) bool { return n%5 == 0 }, workers: 3, length: 600,
 		}},
@@ -112,7 +112,7 @@ func outages() []named {
 func correctedAgent(a *answer) crawl {
 	agents := []string{"python-requests", "Mozilla/5.0"}
 	return crawl{
-		answers: when(func(r *request) bool { return r.header.Get("User-Agent") == agents[0] }, a),
+		answers: ofClient.when(func(r *request) bool { return r.header.Get("User-Agent") == agents[0] }, a),
 		header:  func(h http.Header, _, run int) { h.Set("User-Agent", agents[run]) }, restart: span{30, 35}, length: 90,
 	}
 }
@@ -156,7 +156,7 @@ func limitedCrawls() []named {
 func boundCrawls() []named {
 	geo := func(a *answer, think time.Duration) crawl {
 		odd := func(r *request) bool { return r.from%2 == 1 }
-		return crawl{answers: firstOf(blockPages, when(odd, a), func(*request) *answer { return page(think) })}
+		return crawl{answers: firstOf(blockPages, ofBan.when(odd, a), func(*request) *answer { return page(think) })}
 	}
 	return []named{
 		{"geo403", goal{ratio: 1.5, lost: 1, polite: true}, geo(refuse(403), pageTime)},

@@ -16,9 +16,9 @@ func TestRecovery(t *testing.T) {
 
 func recoveries() []named {
 	private := somePages(0.04, 1)
-	restarts := when(func(r *request) bool { return r.at%seconds(420) > seconds(414) }, refuse(503))
+	restarts := ofOutage.when(func(r *request) bool { return r.at%seconds(420) > seconds(414) }, refuse(503))
 	untidy := firstOf(restarts, perSecond(0.6).behaviour(), onPages(private, refuse(403)), atRandom(0.01, 503))
-	sick := when(func(r *request) bool { return span{30, 70}.has(r.at) && r.luck("sick") < 0.5 }, refuse(503))
+	sick := ofChance.when(func(r *request) bool { return span{30, 70}.has(r.at) && r.luck("sick") < 0.5 }, refuse(503))
 	uneven := func(r *request) *answer { return page(scale(seconds(1), 0.1+1.5*r.luck("time")*r.luck("time"))) }
 	busyShop := firstOf(perSecond(0.6).behaviour(), onPages(private, refuse(403)), atRandom(0.01, 502), uneven)
 	quick := limit{kind: mocknet.Sliding, n: 5, period: seconds(1), refusal: atOnceWith(403)}

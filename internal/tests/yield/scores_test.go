@@ -156,7 +156,8 @@ func (r *request) standing() float64 {
 }
 
 func byScore(share func(standing float64) float64, a *answer) behaviour {
-	return when(func(r *request) bool { return r.luck("score") < share(r.standing()) }, a)
+	return firstOf(ofBan.when(func(r *request) bool { return share(r.standing()) >= 1 }, a),
+		ofChance.when(func(r *request) bool { return r.luck("score") < share(r.standing()) }, a))
 }
 
 func unevenCrawls() []named {
@@ -185,8 +186,8 @@ func unevenCrawls() []named {
 		of("score-503", 20, byScore(step(0.5, 0.02, 0.6), refuse(503))),
 		of("score-429", 30, byScore(func(s float64) float64 { return 0.7 * s }, refuse(429))),
 		of("hard-site", 30, byScore(step(0, 0, 0.5), challenge(403))),
-		of("heat", 20, when(isHot, challenge(403))),
-		of("strangers", 20, when(strangers, refuse(429))),
+		of("heat", 20, ofLimit.when(isHot, challenge(403))),
+		of("strangers", 20, ofLimit.when(strangers, refuse(429))),
 		of("dropped-start", 30, byScore(step(0.6, 1, 0), page(never))),
 		// A limit that bans, and that an even rotation stays under.
 		long(of("score-near-harsh", 30, perSecond(1.2).refusedBy(refuse(403)).blocking(1, 3600, refusing).behaviour(), byScore(step(0.3, 0.05, 0.6), challenge(403)))),

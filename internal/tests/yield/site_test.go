@@ -135,6 +135,8 @@ type request struct {
 	at         time.Duration // since the first run began
 	announced  fields        // headers for whatever answer it gets
 	delay      time.Duration // of whatever answer it gets
+	cause      cause         // of its answer, if that is a refusal
+	limit      *limit        // that has refused it or announced a quota, or nil
 }
 
 // luck differs for each request.
@@ -166,6 +168,7 @@ type site struct {
 	began          time.Time
 	trace          io.Writer
 	keepsDecisions bool
+	statements     *statements // or nil, if they are not audited
 
 	mu             sync.Mutex
 	asked          map[string]int
@@ -176,6 +179,7 @@ type site struct {
 	served         map[string][]time.Duration // when, by host
 	posted         map[string]int             // by postHeader
 	decisions      []decided
+	truth          *truth
 }
 
 type firewallRule struct {
@@ -186,7 +190,7 @@ type firewallRule struct {
 func newSite(c *crawl, trace io.Writer) *site {
 	return &site{
 		crawl: c, began: time.Now(), trace: trace, asked: map[string]int{}, state: map[any]any{}, firewall: map[int]firewallRule{},
-		served: map[string][]time.Duration{}, posted: map[string]int{},
+		served: map[string][]time.Duration{}, posted: map[string]int{}, truth: newTruth(),
 	}
 }
 
@@ -256,9 +260,11 @@ func (s *site) refusesTunnel(from int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.asked[""]++
-	refused := s.tunnels(&request{site: s, from: from, nth: s.asked[""], at: s.now()}) != nil
+	r := &request{site: s, from: from, nth: s.asked[""], at: s.now()}
+	refused := s.tunnels(r) != nil
 	if refused {
 		s.refusals++
+		s.truth.note(r, &answer{})
 	}
 	return refused
 }
@@ -322,6 +328,7 @@ func (s *site) decide(r *request) *answer {
 	r.nth = s.asked[url]
 	s.asked[url]++
 	a := cmp.Or(s.answers(r), page(cmp.Or(s.think, pageTime)))
+	s.truth.note(r, a)
 	if a.refusal() && !isBlockPage(r.path) { // the redirect to it was counted
 		s.refusals++
 	}

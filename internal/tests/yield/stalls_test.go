@@ -25,8 +25,8 @@ func stalls() []named {
 	halved := func(rate float64) behaviour {
 		return perSecond(rate).refusedBy(refuse(429)).blocking(5, 600, resetting).behaviour()
 	}
-	blocked := when(func(r *request) bool { return r.from < 3 }, blockPage())
-	wave := when(func(r *request) bool { return r.from < 4 && r.at >= seconds(20) }, refuse(403))
+	blocked := ofBan.when(func(r *request) bool { return r.from < 3 }, blockPage())
+	wave := ofBan.when(func(r *request) bool { return r.from < 4 && r.at >= seconds(20) }, refuse(403))
 	private := badURLs(0.07, 1, challenge(403))
 	return []named{
 		{"overrun-1x8", goal{ratio: floor, polite: true, lost: 0.04, seeds: 9}, crawl{answers: perSecond(2).behaviour(), proxies: 1, length: 120}},
@@ -57,7 +57,7 @@ func stalls() []named {
 		{"asked-long-fail2ban", goal{ratio: 2, lost: 1}, usualCrawl(perSecond(0.5).refusedBy(refuse(429, "Retry-After", "120")).blocking(5, 600, resetting).behaviour())},
 		{"asked-key", goal{ratio: floor, lost: 0.1, refusals: 40}, crawl{answers: during(span{20, 140}, refuse(429, "Retry-After", "10")), header: oneKey, length: 300}},
 		{"asked-one-then-all", goal{ratio: floor, lost: 1, stall: 60}, crawl{length: 200, answers: firstOf(
-			when(func(r *request) bool { return r.from == 0 }, refuse(429, "Retry-After", "3600")), during(span{60, 61}, refuse(429, "Retry-After", "600")))}},
+			ofBan.when(func(r *request) bool { return r.from == 0 }, refuse(429, "Retry-After", "3600")), during(span{60, 61}, refuse(429, "Retry-After", "600")))}},
 		{"noisy-limit", atLeast(0.75), crawl{answers: firstOf(perSecond(0.6).behaviour(), atRandom(0.05, 429)), proxies: 8, length: 600}},
 		{"fail2ban-halved", goal{ratio: 2, noBan: true}, usualCrawl(changing(halved(0.8), 200, halved(0.4)))},
 		{"pausing-proxies", atLeast(0.8), crawl{exits: []exit{{away: span{3, 13}}, {away: span{15, 25}}, {away: span{27, 37}}}, workers: 4}},

@@ -91,7 +91,7 @@ func shuffled(exits []exit, seed int) []exit {
 // bought has four slow proxies, three flaky ones, three good ones, and two that the site forbids.
 func bought(b behaviour) crawl {
 	forbidden := func(r *request) bool { return r.exits[r.from].network >= 10 }
-	c := usualCrawl(when(forbidden, refuse(403).after(pageTime)), b)
+	c := usualCrawl(ofBan.when(forbidden, refuse(403).after(pageTime)), b)
 	for i := range 4 {
 		c.exits[i].trip = 1500 * time.Millisecond
 	}

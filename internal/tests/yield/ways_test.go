@@ -34,8 +34,8 @@ func (n named) runEachSeed(t *testing.T) {
 func waysIn() (all []named) {
 	sites := map[string]behaviour{
 		"limit": perSecond(0.5).behaviour(),
-		"bans":  when(isBannedForAMinute, refuse(403)),
-		"check": when(func(r *request) bool { return r.luck("score") < 0.5 }, challenge(403)),
+		"bans":  ofBan.when(isBannedForAMinute, refuse(403)),
+		"check": ofChance.when(func(r *request) bool { return r.luck("score") < 0.5 }, challenge(403)),
 		"none":  firstOf(),
 	}
 	ways := map[string]func(*crawl){
@@ -82,7 +82,7 @@ func goalOfWay(site, way string) goal {
 func withBannedHost(c *crawl) {
 	full := c.withDefaults()
 	c.exits = append(slices.Clone(full.exits), exit{own: true})
-	c.answers = firstOf(when(func(r *request) bool { return r.exits[r.from].own }, refuse(403)), full.answers)
+	c.answers = firstOf(ofBan.when(func(r *request) bool { return r.exits[r.from].own }, refuse(403)), full.answers)
 }
 
 // isBannedForAMinute selects a third of the addresses, and the first that is used, so that a single proxy and a session are among them.
