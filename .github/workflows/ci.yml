@@ -28,7 +28,7 @@ jobs:
         with:
           fetch-depth: 0 # make compat reads the released commits
           persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
@@ -62,7 +62,8 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version: "1.26" # go.mod names the oldest patch, which lacks security fixes
+          check-latest: true
       - run: go build ./cmd/proxyfleet
       - run: go test -v -run TestCrawl ./internal/tests/platforms
       - run: go test -short ${{ matrix.packages }}

@@ -38,7 +38,7 @@ jobs:
         with:
           fetch-depth: 0 # the upgrade tests build released commits
           persist-credentials: false
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none

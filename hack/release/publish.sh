@@ -10,6 +10,18 @@ push() {
 	[[ $PUSH != yes ]] || "$@"
 }
 
+# oldest_go has the latest security fix that concerns the program.
+oldest_go=go1.26.12
+
+# go_of WHEEL prints the version of Go that has built its program.
+go_of() (
+	program=$(mktemp)
+	trap 'rm -f "$program"' EXIT
+	unzip -p "$1" '*/scripts/proxyfleet*' >"$program"
+	chmod u+x "$program"
+	go version "$program" | awk '{ print $2 }'
+)
+
 need skopeo helm unzip
 [[ -e $DIST/$image ]] || fail "$DIST has no release $VERSION: run make release"
 (cd "$DIST" && sha256sum --check --quiet SHA256SUMS)
@@ -22,7 +34,10 @@ for wheel in "${wheels[@]}"; do
 	unzip -tqq "$DIST/$wheel" "proxyfleet-$wheel_version.data/scripts/proxyfleet*" || fail "$wheel lacks the program of $VERSION: run make release"
 done
 if [[ $PUSH == yes ]]; then
-	need gh twine
+	need gh twine go
+	used=$(go_of "$DIST/${wheels[0]}")
+	printf '%s\n' $oldest_go "$used" | sort --version-sort --check=quiet ||
+		fail "the release was built with $used, which lacks security fixes: run make release with GOTOOLCHAIN=$oldest_go or newer"
 	[[ $(git rev-parse --quiet --verify "v$VERSION^{commit}") == "$commit" ]] || fail "publish from an unchanged checkout of the tag v$VERSION"
 	twine check --strict "${wheels[@]/#/$DIST/}"
 fi
