@@ -29,3 +29,13 @@ func TestReportOfARealRun(t *testing.T) {
 		}
 	}
 }
+
+func TestPackageWithoutTestsHasNoLine(t *testing.T) {
+	const events = `{"Action":"output","Package":"a","Output":"?   \ta\t[no test files]\n"} {"Action":"skip","Package":"a"}
+		{"Action":"output","Package":"b","Output":"ok\n"} {"Action":"pass","Package":"b"}`
+	var out strings.Builder
+	testenv.Check(t, run("quiet", strings.NewReader(events), &out))
+	if out.String() != "ok\n" {
+		t.Errorf("got %q, want only the line of the package with tests", &out)
+	}
+}

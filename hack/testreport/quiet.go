@@ -18,6 +18,8 @@ func (q quiet) add(e event) {
 		fmt.Fprint(q.out, e.Output)
 	case e.Test != "" || e.Action == "output" || e.Action == "start":
 		q.running[e.Package] = append(q.running[e.Package], e)
+	case e.Action == "skip": // the package has no test files
+		delete(q.running, e.Package)
 	default:
 		events := q.running[e.Package]
 		delete(q.running, e.Package)
