@@ -8,29 +8,26 @@
 package main
 
 import (
+	"bytes"
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"os"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/leasehttp"
-	"github.com/proxyfleet/fleet/secret"
+	"github.com/proxyfleet/fleet/proxylist"
 )
 
 func main() {
-	file := flag.String("proxies", "proxies.txt", "`file` with one proxy URL on each line")
+	file := flag.String("proxies", "proxies.txt", "`file` with one proxy on each line, such as host:port:user:password")
 	flag.Parse()
 	list, err := os.ReadFile(*file)
 	if err == nil {
-		err = run(context.Background(), strings.Fields(string(list)), flag.Args(), os.Stdout)
+		err = run(context.Background(), bytes.NewReader(list), flag.Args(), os.Stdout)
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "embedded:", err)
@@ -38,10 +35,17 @@ func main() {
 	}
 }
 
-func run(ctx context.Context, proxies, pages []string, out io.Writer) error {
+func run(ctx context.Context, proxies io.Reader, pages []string, out io.Writer) error {
+	list, err := proxylist.Read(proxies, proxylist.Config{})
+	if err != nil {
+		return err
+	}
+	for _, warning := range list.Warnings {
+		fmt.Fprintln(out, warning)
+	}
 	known := map[string]lease.Candidate{}
 	var store *lease.Memory
-	store, err := lease.NewMemory(lease.Config{
+	store, err = lease.NewMemory(lease.Config{
 		Policy: lease.Spread{}, // one page after the other, each through the proxy that was idle longest
 		Failed: func(key string) {
 			away := known[key]
@@ -53,12 +57,9 @@ func run(ctx context.Context, proxies, pages []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	for i, text := range proxies {
-		c, err := candidate(fmt.Sprintf("proxy-%d", i+1), text)
-		if err != nil {
-			return err
-		}
-		known[c.Key] = c
+	for _, entry := range list.Entries {
+		entry.Name = fmt.Sprint("proxy-", len(known)+1)
+		known[entry.Name] = lease.Candidate{Key: entry.Name, Endpoint: entry.Endpoint, MaxLeases: 10, Healthy: true}
 	}
 	for _, c := range known {
 		store.Set(c)
@@ -67,6 +68,7 @@ func run(ctx context.Context, proxies, pages []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
+	defer transport.Close()
 	client := &http.Client{Transport: transport}
 	for _, page := range pages {
 		if err := fetch(ctx, client, page, out); err != nil {
@@ -74,24 +76,6 @@ func run(ctx context.Context, proxies, pages []string, out io.Writer) error {
 		}
 	}
 	return nil
-}
-
-// candidate converts the URL of a proxy for the lease store.
-func candidate(name, text string) (lease.Candidate, error) {
-	u, err := url.Parse(text)
-	if err != nil || u.Hostname() == "" {
-		return lease.Candidate{}, errors.New("a proxy is a URL such as http://user:password@192.0.2.7:3128") // it may hold a password: do not quote it
-	}
-	port, err := strconv.Atoi(u.Port())
-	if err != nil {
-		return lease.Candidate{}, fmt.Errorf("the URL of the proxy on %s has no port", u.Hostname())
-	}
-	e := lease.Endpoint{Name: name, Scheme: u.Scheme, Host: u.Hostname(), Port: port}
-	if u.User != nil {
-		password, _ := u.User.Password()
-		e.User, e.Password = secret.New(u.User.Username()), secret.New(password)
-	}
-	return lease.Candidate{Key: name, Endpoint: e, MaxLeases: 10, Healthy: true}, nil
 }
 
 func fetch(ctx context.Context, client *http.Client, page string, out io.Writer) error {

@@ -22,13 +22,16 @@ func TestEmbedded(t *testing.T) {
 		}))
 		defer server.Close()
 		proxies = append(proxies, strings.Replace(server.URL, "http://", "http://user:p%40ss@", 1))
+		if name == "two" { // as in the README
+			proxies[1] = server.Listener.Addr().String() + ":user:password"
+		}
 		if name == "three" {
 			server.Close()
 		}
 	}
 	var out bytes.Buffer
 	pages := []string{"http://a.test/", "http://b.test/", "http://c.test/", "http://d.test/"}
-	if err := run(t.Context(), proxies, pages, &out); err != nil {
+	if err := run(t.Context(), strings.NewReader(strings.Join(proxies, "\n")), pages, &out); err != nil {
 		t.Fatal(err)
 	}
 	want := `200 OK http://a.test/ through proxy-1
@@ -47,7 +50,7 @@ d.test through two
 
 func TestBadProxies(t *testing.T) {
 	for _, text := range []string{"", "http://user:planted@/", "http://user:planted@host", "http://user:planted@host:port"} {
-		if err := run(t.Context(), []string{text}, nil, &bytes.Buffer{}); err == nil || strings.Contains(err.Error(), "planted") {
+		if err := run(t.Context(), strings.NewReader(text), nil, &bytes.Buffer{}); err == nil || strings.Contains(err.Error(), "planted") {
 			t.Errorf("%q: %v", text, err)
 		}
 	}
