@@ -188,6 +188,7 @@ test-real)
 	beside real ./controller
 	real ./internal/tests/released ./store/bolt ./lease/boltlog
 	real -run '^Test(ReleasedData|DataOf.*Release|RandomKills|KilledWhileItLeases|KilledFleetGoesOn|Owner.*)$' ./cmd/proxyfleet
+	real -run '^Test(ProgramOfTheReadme|SnippetsCompile)$' ./internal/tests/guides
 	real -run '^Test(Defaults|Crawl)$' ./internal/tests/traffic ./examples/scrapy
 	await
 	;;

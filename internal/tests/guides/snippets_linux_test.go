@@ -2,10 +2,13 @@ package guides
 
 import (
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
@@ -17,6 +20,7 @@ const snippetContext = `package snippets
 import (
 	"context"
 	"crypto/tls"
+	"log"
 	"net"
 	"net/http"
 	"os"
@@ -28,7 +32,9 @@ import (
 	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/leasehttp"
+	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/proxyclient"
+	"github.com/proxyfleet/fleet/reconcile"
 	"github.com/proxyfleet/fleet/service"
 )
 
@@ -44,11 +50,22 @@ var (
 )
 `
 
-// Each Go snippet of the README is a program that compiles as it stands.
-func TestProgramsOfTheReadmeCompile(t *testing.T) {
+// The program of the README runs as it stands, with a mock at the place of the demo.
+func TestProgramOfTheReadme(t *testing.T) {
 	testenv.Long(t)
+	var probed atomic.Bool
+	demo := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		probed.Store(true)
+		w.WriteHeader(http.StatusNoContent)
+	}))
+	defer demo.Close()
+	port := demo.URL[strings.LastIndex(demo.URL, ":")+1:]
 	for _, program := range snippetsOf(t, "README.md") {
-		compile(t, program)
+		path := writeSnippet(t, strings.Replace(program, "8888", port, 1))
+		contains(t, run(t, module, "env", "CGO_ENABLED=0", "go", "run", "-trimpath", path), "leased demo")
+	}
+	if !probed.Load() {
+		t.Error("the program has leased a proxy without probing it")
 	}
 }
 
@@ -58,17 +75,13 @@ func TestSnippetsCompile(t *testing.T) {
 	var source strings.Builder
 	source.WriteString(snippetContext)
 	for _, snippet := range snippetsOf(t, "docs/guides/go.md") {
-		if strings.HasPrefix(snippet, "package ") {
-			compile(t, snippet)
-			continue
-		}
 		if strings.HasPrefix(snippet, "type ") {
 			source.WriteString(snippet)
 		} else if !strings.HasPrefix(snippet, "func ") {
 			fmt.Fprintf(&source, "\nfunc _() error {\n%s\nreturn nil\n}\n", snippet)
 		}
 	}
-	compile(t, source.String())
+	run(t, module, "env", "CGO_ENABLED=0", "go", "build", "-trimpath", "-o", os.DevNull, writeSnippet(t, source.String()))
 }
 
 func snippetsOf(t *testing.T, page string) (snippets []string) {
@@ -83,8 +96,8 @@ func snippetsOf(t *testing.T, page string) (snippets []string) {
 	return snippets
 }
 
-func compile(t *testing.T, source string) {
-	path := filepath.Join(t.TempDir(), "snippet.go")
+func writeSnippet(t *testing.T, source string) (path string) {
+	path = filepath.Join(t.TempDir(), "snippet.go")
 	testenv.Check(t, os.WriteFile(path, []byte(source), 0o600))
-	run(t, module, "env", "CGO_ENABLED=0", "go", "build", "-trimpath", "-o", os.DevNull, path)
+	return path
 }
