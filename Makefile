@@ -69,7 +69,7 @@ publish: ## Check bin/release, and with PUSH=yes publish it to REGISTRY, PyPI an
 .PHONY: quickstart
 quickstart: ## Compare round-robin with a fleet of three local proxies, and keep serving that; or serve the list PROXIES, with further FLAGS of "proxyfleet run".
 	@echo 'Building bin/proxyfleet with only the provider local; "make build" adds the others and Kubernetes.'
-	@echo 'The first build takes about a minute, and lists the packages that it compiles.'
+	@echo 'The first build takes a minute or two, and lists the packages that it compiles.'
 	@$(GOBUILD) -v -o bin/proxyfleet ./examples/quickstart
 	@$(GOBUILD) -o bin/quickstart-target ./examples/quickstart/target
 	@$(GOBUILD) -o bin/quickstart-demo ./examples/quickstart/demo

@@ -34,7 +34,7 @@ type Target struct {
 	Policy string `json:"policy,omitempty"`
 	// Count is what Interval and Rate count: requests, also within tunnels and sessions, or leases. Defaults to requests.
 	Count string `json:"count,omitempty"`
-	// Pace is auto if a refusal slows the proxy down, fixed if it starts the cooldown of a ban, or none if it is only retried. Defaults to auto for detected
+	// Pace is what a refusal does: auto slows the address, fixed starts a ban cooldown, and none only retries. Defaults to auto for detected
 	// refusals, unless Cooldown or --cooldown-window is set.
 	Pace string `json:"pace,omitempty"`
 	// BlockedStatus is a status from 201 to 999 that marks a block page. One block-page matcher is enough. Defaults to none.

@@ -49,6 +49,9 @@ func step(text string) string {
 	if strings.HasSuffix(command, "# keeps running") {
 		return "start " + quote(command) + "\n"
 	}
+	if strings.HasSuffix(command, "# after Ctrl-C") {
+		command = "stop; " + command
+	}
 	status := 0
 	if strings.HasPrefix(output, "proxyfleet: ") {
 		status = 1

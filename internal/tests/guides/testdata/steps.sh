@@ -10,6 +10,12 @@ start() {
 	[[ $1 != 'make quickstart'* ]] || step 'grep Ctrl-C "$output.background"' 0 .
 }
 
+# stop ends the command that was started last. Background jobs ignore the signal of Ctrl-C.
+stop() {
+	kill $(cat "/proc/$started/task/$started/children")
+	wait "$started" || true
+}
+
 # step COMMAND STATUS PATTERN checks a command's exit status, and its output with single spaces between the words. Like a reader, it
 # repeats a "get" or "grep" until the fleet has got there.
 step() {
