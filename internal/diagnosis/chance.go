@@ -19,7 +19,7 @@ func (f *Facts) chance() finding {
 	}
 	return found(state, "chance", f.site()+" refuses about "+fraction(refused, refused+m.answered())+" of the requests at any pace",
 		"In the last minute: "+count(m.pages(), "page", "pages")+" and "+count(refused, "refusal", "refusals")+
-			". Slowing down did not lower that share, so the fleet runs at full speed and retries.",
+			". Slowing down did not lower that share, so the fleet retries instead.",
 		"This is typical of a bot check. Send a browser's headers, cookies and TLS fingerprint, or try proxies of another network. "+
 			"A slower crawl would not help.")
 }

@@ -96,7 +96,7 @@ func (a *statements) check(d traffic.Diagnosis) {
 	switch {
 	case d.State == traffic.Failing && a.worksWell(d.Target):
 		a.add(a.untrue, "failing", fmt.Sprint(d.Summary, d.Findings))
-	case d.State == traffic.Slowed && strings.Contains(d.Findings[0].Evidence, "runs at full speed"):
+	case d.State == traffic.Slowed && len(d.Findings) == 1 && d.Findings[0].Kind == "chance": // the fleet runs at full speed
 		a.add(a.untrue, "slowed", d.Findings[0].Evidence)
 	}
 }
