@@ -11,6 +11,7 @@ import (
 
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/proxyfleet/fleet/internal/carryover"
 	"github.com/proxyfleet/fleet/internal/custom/panics"
 )
 
@@ -27,6 +28,7 @@ type Engine struct {
 	local   throttle
 	noExit  throttle
 	overdue overdueCalls
+	runs    atomic.Pointer[carryover.Verdicts] // nil except in a run with a command
 
 	mu       sync.Mutex
 	entries  map[string]*entry
@@ -133,6 +135,9 @@ func (e *Engine) Remove(key string) {
 	}
 	e.urls.remove(known)
 	e.events.remove(key)
+	if runs := e.runs.Load(); runs != nil {
+		runs.Forget(key)
+	}
 	e.cfg.Recorder.Forgotten(key)
 }
 
@@ -185,6 +190,7 @@ func (e *Engine) Run(ctx context.Context) error {
 		return errors.New("health: the engine runs already")
 	}
 	defer e.running.Store(false)
+	e.runs.Store(carryover.FromContext(ctx))
 	var workers sync.WaitGroup
 	defer workers.Wait()
 	workers.Go(func() { e.events.deliver(ctx) })

@@ -71,6 +71,7 @@ func (e *Engine) Served(key string) {
 		return
 	}
 	known.unreachable = 0
+	e.passOnPage(known)
 	if !known.maySpare() || known.stale {
 		return
 	}

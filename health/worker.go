@@ -46,6 +46,10 @@ func (e *Engine) work(ctx context.Context) {
 			if more {
 				signal(e.wake)
 			}
+			recalled := e.recall(probeCtx, p)
+			if recalled {
+				continue
+			}
 			results := e.probe(probeCtx, p.target)
 			for _, line := range e.finish(ctx, p, results, e.observe(probeCtx, p, decisive(results))) {
 				e.cfg.Logger.Log(ctx, line.level, line.message, line.args...) //nolint:sloglint // each logLine has a literal message
@@ -127,6 +131,7 @@ func (e *Engine) finish(ctx context.Context, p *probe, results []Result, seen *o
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	defer e.reschedule(p)
+	defer e.passOnProbe(ctx, p)
 	if p.abandoned || ctx.Err() != nil {
 		return nil
 	}

@@ -33,6 +33,7 @@ type Census struct {
 
 	growing bool // a pool is about to add its first members
 	failed  int
+	futile  int // of the pending ones
 	reasons causes.Tally
 	sources []string // the problems of lists
 }
@@ -93,6 +94,9 @@ func (c *Census) addPool(p *pool.Pool) {
 	c.Pools = true
 	c.growing = c.growing || s.Replicas == 0 && s.Desired > 0 && !p.Spec.Paused && s.Condition(pool.Limited).Status != proxy.True
 }
+
+// LacksList reports whether a source has a problem with its list.
+func (c Census) LacksList() bool { return len(c.sources) > 0 }
 
 func (c Census) pending() int { return max(0, c.Total-c.Healthy-c.failed) }
 

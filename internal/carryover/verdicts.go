@@ -1,0 +1,233 @@
+package carryover
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+)
+
+const (
+	verdictTTL = 10 * time.Minute
+	// patience is how long probes wait for a round of fresh probes, beyond the latency of those.
+	patience = time.Second
+	// The second round of fresh probes keeps one dead proxy from costing the probes of a whole list.
+	firstRound, secondRound = 1, 4
+	// maxRetried is how many failing proxies are probed at the start. More silent ones could occupy all workers of the engine.
+	maxRetried = 64
+	// A probe that the end of a run cancels has failed if it has taken minSilence longer than three times the latency.
+	minSilence = time.Second / 2
+)
+
+// Verdict is the health of a proxy.
+type Verdict struct {
+	// At is the time of the last probe or page of a healthy proxy, and otherwise that of the first failure.
+	At           time.Time     `json:"at"`
+	Healthy      bool          `json:"healthy,omitzero"`
+	Latency      time.Duration `json:"latency,omitzero"`
+	Exit         string        `json:"exit,omitzero"`
+	ConstantExit bool          `json:"constantExit,omitzero"`
+}
+
+// IsCurrent reports whether a run may still use the verdict.
+func (v Verdict) IsCurrent() bool { return within(v.At, verdictTTL) }
+
+func isTrusted(v Verdict) bool { return v.Healthy && v.IsCurrent() }
+
+// Verdicts gives the health engine the verdicts of earlier runs once a fresh probe has passed, and collects those of this run. It is safe for
+// concurrent use.
+type Verdicts struct {
+	restored chan struct{} // closed by Restore
+
+	mu       sync.Mutex
+	earlier  map[string]Verdict // nil until Restore
+	own      map[string]Verdict
+	asked    map[string]bool
+	changed  chan struct{} // closed and replaced at each change that Recall may wait for
+	deadline time.Time     // of the round
+	allowed  int           // fresh probes in all rounds so far
+	started  int
+	running  map[string]bool // the fresh probes without a result
+	retried  int
+	passed   bool // a probe of this run
+}
+
+// NewVerdicts returns verdicts that wait for Restore.
+func NewVerdicts() *Verdicts {
+	return &Verdicts{
+		restored: make(chan struct{}), own: map[string]Verdict{}, asked: map[string]bool{}, running: map[string]bool{}, changed: make(chan struct{}),
+	}
+}
+
+type contextKey struct{}
+
+// NewContext returns the context for a health engine that is to use v.
+func NewContext(ctx context.Context, v *Verdicts) context.Context {
+	return context.WithValue(ctx, contextKey{}, v)
+}
+
+// FromContext returns the verdicts of NewContext, or nil.
+func FromContext(ctx context.Context) *Verdicts {
+	v, _ := ctx.Value(contextKey{}).(*Verdicts)
+	return v
+}
+
+// Restore takes the verdicts that earlier runs have reached on the same lists, by the key of the proxy. A caller that lacks a list may
+// release the probes with none, and call again.
+func (v *Verdicts) Restore(earlier map[string]Verdict) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.earlier == nil {
+		close(v.restored)
+	}
+	v.earlier = map[string]Verdict{}
+	if slices.ContainsFunc(slices.Collect(maps.Values(earlier)), isTrusted) { // an outage says nothing about single proxies
+		v.earlier = earlier
+	}
+	v.allowed = 0
+	v.beginRound(firstRound)
+}
+
+func (v *Verdicts) beginRound(probes int) {
+	v.allowed += probes
+	v.deadline = time.Time{}
+	v.wake()
+}
+
+func (v *Verdicts) wake() {
+	close(v.changed)
+	v.changed = make(chan struct{})
+}
+
+// Recall is called before a probe, and reports whether an earlier verdict takes its place. That happens once for a proxy at most. It waits
+// for Restore and for two rounds of fresh probes.
+func (v *Verdicts) Recall(ctx context.Context, key string) (_ Verdict, ok bool) {
+	select {
+	case <-v.restored:
+	case <-ctx.Done():
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	earlier := v.earlier[key]
+	if _, probed := v.own[key]; probed || v.asked[key] || !earlier.IsCurrent() {
+		return Verdict{}, false
+	}
+	v.asked[key] = true
+	if !earlier.Healthy {
+		v.retried++
+		return earlier, v.retried > maxRetried
+	}
+	return earlier, v.awaitFreshProbe(ctx, key)
+}
+
+// awaitFreshProbe reports whether a probe has passed. If not, the proxy is one of a round, or both rounds have failed.
+func (v *Verdicts) awaitFreshProbe(ctx context.Context, key string) bool {
+	for !v.passed && ctx.Err() == nil {
+		switch {
+		case v.started < v.allowed:
+			v.started++
+			v.running[key] = true
+			return false
+		case len(v.running) > 0 && !v.isLate():
+			v.wait(ctx)
+		case v.allowed == firstRound:
+			v.beginRound(secondRound)
+		default:
+			return false
+		}
+	}
+	return v.passed
+}
+
+func (v *Verdicts) isLate() bool { return !v.deadline.IsZero() && !time.Now().Before(v.deadline) }
+
+// wait releases the lock until a change or the deadline, which the first waiter sets.
+func (v *Verdicts) wait(ctx context.Context) {
+	if v.deadline.IsZero() {
+		v.deadline = time.Now().Add(patience + v.slowestRunning())
+	}
+	changed := v.changed
+	late := time.NewTimer(time.Until(v.deadline))
+	defer late.Stop()
+	v.mu.Unlock()
+	defer v.mu.Lock()
+	select {
+	case <-changed:
+	case <-late.C:
+	case <-ctx.Done():
+	}
+}
+
+// slowestRunning keeps a list of slow proxies from passing for a dead one.
+func (v *Verdicts) slowestRunning() (latency time.Duration) {
+	for key := range v.running {
+		latency = max(latency, v.earlier[key].Latency)
+	}
+	return min(latency, 5*patience)
+}
+
+// Probed takes the verdict after a probe.
+func (v *Verdicts) Probed(key string, verdict Verdict) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.note(key, verdict)
+	delete(v.running, key)
+	if !v.passed {
+		v.passed = verdict.Healthy
+		v.wake()
+	}
+}
+
+// Served takes the verdict after a page.
+func (v *Verdicts) Served(key string, verdict Verdict) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.note(key, verdict)
+}
+
+// Canceled takes a probe that the end of the run has cut short. A short run never sees the timeout of a silent proxy.
+func (v *Verdicts) Canceled(key string, took time.Duration) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if took >= minSilence+3*v.latest(key).Latency {
+		v.note(key, Verdict{At: time.Now()})
+	}
+}
+
+func (v *Verdicts) latest(key string) Verdict {
+	if own, ok := v.own[key]; ok {
+		return own
+	}
+	return v.earlier[key]
+}
+
+// note does not renew a failure, so that a run waits for a proxy that is only slow from time to time.
+func (v *Verdicts) note(key string, verdict Verdict) {
+	if last := v.latest(key); !verdict.Healthy && !last.Healthy && last.IsCurrent() {
+		verdict = last
+	}
+	v.own[key] = verdict
+}
+
+// Forget drops the verdict of a proxy that has left the lists.
+func (v *Verdicts) Forget(key string) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	delete(v.own, key)
+}
+
+// IsFailing reports whether an earlier run has waited for a proxy in vain, while others worked.
+func (v *Verdicts) IsFailing(key string) bool {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	earlier := v.earlier[key]
+	return !earlier.Healthy && earlier.IsCurrent()
+}
+
+// Own returns the verdicts of this run.
+func (v *Verdicts) Own() map[string]Verdict {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return maps.Clone(v.own)
+}
