@@ -56,6 +56,9 @@ func (m *Memory) Acquire(ctx context.Context, r Request) (Grant, error) {
 	if err != nil {
 		return Grant{}, err
 	}
+	if !r.Transient { // A gateway has added it to the wait of its whole request.
+		keyed.Wait += m.history.Run.Load().ExtraWait(r.Target)
+	}
 	keyed.brief = !r.Transient && m.history.IsBrief(ctx)
 	recent := m.activity.note(false, int(m.stale.proxies.Load()))
 	a := m.resolve(ctx, &keyed)
@@ -273,6 +276,9 @@ func (m *Memory) chooseAtLevel(r *request, fallback bool, now time.Time) ([]*mem
 		return nil, refusal
 	}
 	q := m.rules.query(r, fallback)
+	if m.earlier != nil && preferred == nil && r.count() == 1 {
+		preferred = m.earlier.choose(r, q, m.rules.rotates(r), now)
+	}
 	proxies, census := m.results.chooseFree(m.rules.chooserFor(r), r, &q, preferred, now)
 	switch {
 	case proxies != nil:
@@ -293,8 +299,8 @@ func (m *Memory) preferred(r *request, fallback bool, now time.Time) (*index.Nod
 	if s == nil {
 		return r.followed(m.leases.find(r.Follows), m.members, fallback, now)
 	}
-	if p := m.members.ofSession(s); p != nil && p.candidate.Fallback == fallback {
-		if !p.node.Matches(r.Selector) || r.excludes(p) {
+	if p := m.members.ofSession(s); p.isAt(fallback) {
+		if !p.node.Matches(r.Selector) || r.excludes(p) || m.earlier.hasLost(p) {
 			return nil, nil
 		}
 		if granted, refusal := s.offer(p, r, &m.leases, m.cooldowns.early, now); !granted {
@@ -319,6 +325,7 @@ func (m *Memory) grant(proxies []*member, r *request, now time.Time) acquireResu
 	for _, p := range proxies {
 		leases = append(leases, m.open(p, r, now))
 		m.observer.granted(r.key, p.candidate)
+		m.earlier.granted(p, r)
 	}
 	m.scratch = leases
 	if gated {

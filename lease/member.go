@@ -242,6 +242,9 @@ func (p *member) linkTo(e *exit) *exitLink {
 func (p *member) Demoted() bool   { return p.penalized() || p.check != nil || p.unprobed }
 func (p *member) penalized() bool { return p.failures != nil && p.failures.penalty }
 
+func (p *member) hasLateProbe() bool { return p.check != nil && p.check.over }
+func (p *member) mayBeDead() bool    { return p.penalized() || p.hasLateProbe() }
+
 // suspended reports whether the proxy is offered to no owner.
 func (p *member) suspended() bool {
 	return p.failures != nil && p.failures.suspends() && !p.failures.confined

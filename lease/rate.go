@@ -49,6 +49,14 @@ func (l *rateLimiter) charge(target targetKey, rate float64, now time.Time) {
 	l.order.Put(n)
 }
 
+// resume delays the first grant for a target.
+func (l *rateLimiter) resume(target targetKey, rate float64, at time.Time) {
+	if l.byTarget[target] == nil {
+		l.byTarget[target] = &nextGrant{target: target, rate: rate, at: at}
+		l.order.Put(l.byTarget[target])
+	}
+}
+
 // adjust scales the remaining delays to the rates in force.
 func (l *rateLimiter) adjust(rateOf func(target targetKey) float64, now time.Time) {
 	for _, n := range l.byTarget {

@@ -350,6 +350,9 @@ func (s *ruleSet) orderFor(r *request) *order {
 	return cmp.Or(o, s.chooserOrder)
 }
 
+// rotates reports whether a request takes the default rotation of pages.
+func (s *ruleSet) rotates(r *request) bool { return s.spread != nil && s.orderFor(r) == s.spread }
+
 // query returns what a request asks of the index, among the regular or the fallback proxies.
 func (s *ruleSet) query(r *request, fallback bool) index.Query[*member] {
 	return index.Query[*member]{Selector: r.Selector, Target: r.key.String(), Exclude: r.Exclude, Count: r.count(), Order: s.orderFor(r), Fallback: fallback}

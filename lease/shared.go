@@ -25,6 +25,7 @@ func (m sharedStore) fill(slot *shared.Slot) {
 	slot.Blame = m
 	slot.Visit = m
 	slot.Server = m
+	slot.Command = m
 	slot.StatusStore = m
 	slot.Decisions.UseLogger(m.config.Logger)
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/carryover"
 	"github.com/proxyfleet/fleet/internal/limit"
 	"github.com/proxyfleet/fleet/lease/internal/index"
 	"github.com/proxyfleet/fleet/lease/internal/pace"
@@ -18,6 +19,9 @@ import (
 // cost a crawler many more URLs than its timeouts do.
 const distantReset = 2 * time.Minute
 
+// maxCarriedWait is how long after its start a run may wait because of earlier ones.
+const maxCarriedWait = 30 * time.Second
+
 // throttle decides how often each proxy, and all proxies together, may send requests to a target. It combines the rule of the target
 // with what package pace has learned, and enforces the result as intervals, rates and limits on concurrent requests.
 //
@@ -26,8 +30,9 @@ const distantReset = 2 * time.Minute
 // then hold that proxy back for 2.6 seconds each, until its pages shorten the interval again.
 type throttle struct {
 	paces  pace.Table
-	usage  usageTable  // the intervals and the concurrent requests of each proxy
-	rates  rateLimiter // the spacing of all proxies together
+	usage  usageTable       // the intervals and the concurrent requests of each proxy
+	rates  rateLimiter      // the spacing of all proxies together
+	sites  *carryover.Sites // gets each charge; nil except in a run with a command
 	random *rand.Rand
 	jitter func(interval time.Duration) time.Duration
 
@@ -89,7 +94,33 @@ func (t *throttle) charge(p *member, target targetKey, r *rule, now time.Time) l
 		u.began = now
 	}
 	t.rates.charge(target, l.rate, now)
+	if t.sites != nil {
+		t.sites.Sent(target.name(), p.candidate.Key)
+	}
 	return l
+}
+
+// resume applies the current rule of a target to the requests of earlier runs, and returns when the last wait ends.
+func (t *throttle) resume(target targetKey, a carryover.Advice, began, now time.Time) time.Time {
+	r, latest := t.rules.of(target), a.Uses[0].Sent
+	end := func(sent time.Time, wait time.Duration) time.Time {
+		return onThisClock(sent.Add(wait), now, maxCarriedWait-now.Sub(began))
+	}
+	var spacing time.Duration
+	if r.Rate > 0 {
+		spacing = time.Duration(float64(time.Second) / r.Rate)
+		t.rates.resume(target, r.Rate, end(latest, spacing))
+	}
+	interval := t.jitter(r.Interval)
+	for _, u := range a.Uses {
+		if _, last := slices.BinarySearch(a.Last, u.Proxy); last { // It would otherwise be the first to come free.
+			u.Sent = latest
+		}
+		if p, until := t.members[u.Proxy], end(u.Sent, interval); p != nil && until.After(now) {
+			t.usage.extendInterval(p, target, r, until)
+		}
+	}
+	return end(latest, max(spacing, interval))
 }
 
 // withJitter lengthens an interval by up to a tenth, so that a target sees no fixed rhythm.

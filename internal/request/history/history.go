@@ -83,6 +83,14 @@ func (c *Client) inProcess() (*blame.History, *shared.Slot) {
 	return c.contentOf(&c.own).(*blame.History), &c.own
 }
 
+// Run returns what the requests of a run with a command share, or nil.
+func (c *Client) Run() *shared.Run {
+	if c.sharing == nil {
+		return nil
+	}
+	return c.sharing.History().Run.Load()
+}
+
 // Visit returns the history of an HTTP request.
 func (c *Client) Visit(k Keys) Visit {
 	k.Process = c.id

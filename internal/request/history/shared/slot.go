@@ -4,6 +4,7 @@ package shared
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 
 	"github.com/proxyfleet/fleet/internal/decision"
 )
@@ -14,10 +15,14 @@ type Slot struct {
 	Blame       BlameStore
 	Visit       VisitStore
 	Server      ServerStore
+	Command     RunStore
 	StatusStore // embedded, because code of 0.9.0 calls its methods on the slot
 
 	// Decisions has those of the store and of its history.
 	Decisions decision.Log
+
+	// Run is nil except in a run with a command.
+	Run atomic.Pointer[Run]
 
 	once    sync.Once
 	content any

@@ -1,0 +1,166 @@
+package lease
+
+import (
+	"slices"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/carryover"
+	"github.com/proxyfleet/fleet/internal/request/history/shared"
+	"github.com/proxyfleet/fleet/lease/internal/index"
+)
+
+const (
+	// Advice holds for the first grants of a target. A longer run learns more by itself, and needs all its addresses.
+	advisedGrants, adviceTTL = 64, 10 * time.Minute
+	// maxOccupied bounds the cost of a new session's grant.
+	maxOccupied = 4096
+	// provenAttempt is the Request.Attempt from which a request would rather not try an unknown address.
+	provenAttempt = 2
+)
+
+// earlierRuns lets a run with a command choose proxies by what the runs before it have seen. It only orders the free ones, and so refuses no
+// request. It is nil in any other store.
+type earlierRuns struct {
+	began    time.Time
+	advice   map[targetKey]*advice
+	occupied []string // the sorted names of the proxies at whose address a session is or was
+
+	members memberTable
+	index   *index.Index[*member]
+}
+
+// advice is [carryover.Advice] with the names of all proxies at those addresses.
+type advice struct {
+	refused, last, recent, proven []string
+	grants                        int
+}
+
+// Resume implements [shared.RunStore].
+func (m sharedStore) Resume(sites *carryover.Sites, began time.Time) {
+	m.locked(func(now time.Time) {
+		e := &earlierRuns{began: began, advice: map[targetKey]*advice{}, members: m.members, index: m.index}
+		waits := map[string]time.Time{}
+		for target, a := range sites.Advice() {
+			e.advice[targetKey(target)] = &advice{refused: e.names(a.Refused...), last: e.names(a.Last...), recent: e.names(a.Recent...), proven: e.names(a.Proven...)}
+			waits[target] = m.throttle.resume(targetKey(target), a, began, now)
+		}
+		for _, s := range m.sessions.byID {
+			e.occupy(s.key)
+		}
+		m.earlier = e
+		m.throttle.sites = sites
+		m.history.Run.Store(&shared.Run{Sites: sites, Waits: waits})
+	})
+}
+
+// names returns the names of the proxies that share an address with those of some keys. A rotating proxy has none.
+func (e *earlierRuns) names(keys ...string) (names []string) {
+	seen := map[*exit]bool{}
+	for _, key := range keys {
+		p := e.members[key]
+		if p == nil || !p.known || p.candidate.Endpoint.Rotating {
+			continue
+		}
+		switch at := p.exits[observedExit].exit; {
+		case at == nil:
+			names = append(names, p.candidate.Endpoint.FullName())
+		case !seen[at]:
+			seen[at] = true
+			for _, other := range at.proxies {
+				names = append(names, other.candidate.Endpoint.FullName())
+			}
+		}
+	}
+	return names
+}
+
+func (e *earlierRuns) occupy(key string) {
+	if len(e.occupied) >= maxOccupied {
+		return
+	}
+	for _, name := range e.names(key) {
+		if at, found := slices.BinarySearch(e.occupied, name); !found {
+			e.occupied = slices.Insert(e.occupied, at, name)
+		}
+	}
+}
+
+// granted takes a grant. e may be nil.
+func (e *earlierRuns) granted(p *member, r *request) {
+	if e == nil {
+		return
+	}
+	if a := e.advice[r.key.whole()]; a != nil {
+		a.grants++
+	}
+	if r.Session != "" {
+		e.occupy(p.candidate.Key)
+	}
+}
+
+// choose returns the free proxy that a request should get, or nil for that of the policy. rotates reports whether that is the default one.
+func (e *earlierRuns) choose(r *request, q index.Query[*member], rotates bool, now time.Time) *index.Node[*member] {
+	a := e.adviceFor(r.key, now)
+	if p := e.proven(r, a, q.Fallback, now); p != nil {
+		return p
+	}
+	if r.Session != "" && len(e.occupied) < min(len(e.members), maxOccupied) {
+		if p := e.firstExcept(q, now, a.refused, e.occupied); p != nil {
+			return p
+		}
+	}
+	if rotates {
+		if p := e.firstExcept(q, now, a.last, a.recent); p != nil && p.Proxy.granted == 0 {
+			return p
+		}
+	}
+	return e.firstExcept(q, now, a.last)
+}
+
+func (e *earlierRuns) adviceFor(target targetKey, now time.Time) advice {
+	a := e.advice[target.whole()]
+	if a == nil || a.grants >= advisedGrants || now.Sub(e.began) >= adviceTTL {
+		return advice{}
+	}
+	return *a
+}
+
+// proven saves the page in a long list with many bans, most of which no run has met yet. A session makes one more attempt first, because a
+// proven address may be that of another.
+func (e *earlierRuns) proven(r *request, a advice, fallback bool, now time.Time) *index.Node[*member] {
+	if r.Attempt < provenAttempt || r.Attempt == provenAttempt && r.Session != "" {
+		return nil
+	}
+	names := slices.All(a.proven)
+	if r.Attempt > provenAttempt { // After a wave of bans, only the latest pages prove anything.
+		names = slices.Backward(a.proven)
+	}
+	for _, name := range names {
+		if p := e.index.Named(name); p.isAt(fallback) && p.suits(r, now) && !p.mayBeDead() {
+			return &p.node
+		}
+	}
+	return nil
+}
+
+// firstExcept returns the first free proxy that is in none of some lists. It is nil if they are empty, or if that proxy may be dead.
+func (e *earlierRuns) firstExcept(q index.Query[*member], now time.Time, lists ...[]string) *index.Node[*member] {
+	avoided := slices.Concat(lists...)
+	if len(avoided) == 0 {
+		return nil
+	}
+	avoided = append(avoided, q.Exclude...)
+	slices.Sort(avoided)
+	q.Exclude = slices.Compact(avoided)
+	free, _ := e.index.Choose(&q, nil, now)
+	if free == nil || free[0].mayBeDead() {
+		return nil
+	}
+	return &free[0].node
+}
+
+// hasLost reports whether only an earlier run has found a proxy healthy, and its probe is late. A session then leaves it, as it would if this run
+// had probed all proxies. e may be nil.
+func (e *earlierRuns) hasLost(p *member) bool {
+	return e != nil && p.hasLateProbe() && p.candidate.Probed.Before(e.began)
+}
