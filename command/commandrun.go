@@ -10,6 +10,7 @@ import (
 	"os/signal"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -21,6 +22,7 @@ import (
 	"github.com/proxyfleet/fleet/command/internal/console"
 	"github.com/proxyfleet/fleet/command/internal/logging"
 	"github.com/proxyfleet/fleet/command/internal/summary"
+	"github.com/proxyfleet/fleet/internal/carryover"
 	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/internal/startup"
 	"github.com/proxyfleet/fleet/manifest"
@@ -30,6 +32,9 @@ import (
 
 // quietStart is how long a command may run without a request before it is suspected of bypassing the gateway.
 const quietStart = 5 * time.Second
+
+// listPatience is how long the probes of the other lists wait for a download, without which no earlier verdict is known to hold.
+const listPatience = time.Second
 
 const bypassHint = `a client that ignores https_proxy connects directly, without a proxy, unless the run has --catch-direct (Linux). aiohttp needs trust_env=True, and fetch needs Node 22.21 or 24. A site on loopback needs --gateway-allow-destination`
 
@@ -41,10 +46,12 @@ type commandRun struct {
 	display
 	exhaustion exhaustion
 
-	started time.Time
-	sources []proxy.Key
-	pools   bool
-	cache   *cachelog.Log // nil with a lease file, or if it cannot be opened
+	started   time.Time
+	sources   []proxy.Key
+	pools     bool
+	cache     *cachelog.Log  // nil with a lease file, or if it cannot be opened
+	runs      *cachelog.Runs // likewise
+	restoring sync.WaitGroup
 	entrance
 	catching
 }
@@ -155,6 +162,10 @@ func (c *commandRun) chooseStorage(set *manifest.Set) {
 		return
 	}
 	c.leaseLog, c.options.service.ByteCounts = c.cache, c.cache
+	c.runs = cachelog.NewRuns(path)
+	if c.cache.Unread != nil {
+		c.say("warning: starting without the cooldowns, paces and sessions of earlier runs: %v", c.cache.Unread)
+	}
 }
 
 // runFleet runs the server until ctx ends or it fails.
@@ -165,14 +176,54 @@ func (c *commandRun) runFleet(ctx context.Context) error {
 				c.say("warning: the last cooldowns and paces are not kept: %v", err)
 			}
 		})()
+		defer inBackground(context.WithoutCancel(ctx), func(ctx context.Context) {
+			if err := c.runs.Run(ctx); err != nil {
+				c.say("warning: the last probes and refusals are not kept: %v", err)
+			}
+		})()
+		ctx = carryover.NewContext(ctx, c.runs.Verdicts)
 	}
 	return runWithShutdownTimeout(ctx, c.options.shutdownTimeout, c.run)
 }
 
-func (c *commandRun) awaitProxies(ctx context.Context) error {
+// census also gives the waiting probes the verdicts of earlier runs, as soon as the lists are read.
+func (c *commandRun) census(ctx context.Context) (startup.Census, error) {
 	s := c.service
 	f := startup.Fleet{Started: c.started, Records: s.Store(), Leases: s.Fleet().Leases(), Sources: c.sources, Statuses: s.ProxySources, Pools: s.Pools().List}
-	census, err := startup.Wait(ctx, f.Census, func(now startup.Census) { c.say("waiting for proxies: %s", now.Progress()) })
+	if c.runs != nil {
+		f.Failing = c.runs.Verdicts.IsFailing
+	}
+	census, err := f.Census(ctx)
+	switch {
+	case err != nil, c.runs == nil:
+	case !census.Reading:
+		c.restoring.Go(func() { _, _ = c.restore(ctx) }) // a slow census would delay the next one; resume gets the error
+	case census.Total > 0 && time.Since(c.started) > listPatience:
+		c.runs.Verdicts.Restore(nil)
+	}
+	return census, err
+}
+
+// restore returns what earlier runs have seen of the sites. Only the first call reads the cache.
+func (c *commandRun) restore(ctx context.Context) (*carryover.Sites, error) {
+	if c.runs == nil {
+		return carryover.NewSites(nil), nil
+	}
+	return c.runs.Restore(ctx, c.service.Store(), []any{c.configuration.HealthCheck, c.configuration.ExitURL, c.options.service.ExitURL})
+}
+
+// resume lets the lease store continue from earlier runs.
+func (c *commandRun) resume(ctx context.Context) error {
+	sites, err := c.restore(ctx)
+	if err == nil {
+		c.service.Fleet().Leases().History().Command.Resume(sites, c.started)
+	}
+	return err
+}
+
+func (c *commandRun) awaitProxies(ctx context.Context) error {
+	defer c.restoring.Wait()
+	census, err := startup.Wait(ctx, c.census, func(now startup.Census) { c.say("waiting for proxies: %s", now.Progress()) })
 	switch {
 	case ctx.Err() != nil:
 		return errors.New("ended while waiting for a healthy proxy")
@@ -181,6 +232,9 @@ func (c *commandRun) awaitProxies(ctx context.Context) error {
 	case err == nil:
 		c.say("proxies: %v; status page: %s", census, c.access.statusPage(c.apiServer.URL()))
 		c.warnOfSelector(ctx)
+		return c.resume(ctx)
+	case c.inMemory && census.LacksList():
+		return fmt.Errorf("%w\n  the cache keeps no list, because lists hold passwords: with --state FILE, later runs fall back on the last good one", err)
 	}
 	return err
 }

@@ -1,5 +1,6 @@
 // Package cachelog keeps what a lease store has learned for later processes: cooldowns, paces and the proxies of sessions, but no
-// leases. Several processes can use one file at once, because each locks it only to read it or to merge its changes.
+// leases. Several processes can use one file at once, because each locks it only to read it or to merge its changes. [Runs] keeps
+// the rest of what a run passes on.
 package cachelog
 
 import (
@@ -13,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/file/boltfile"
 	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/boltlog"
@@ -21,11 +23,15 @@ import (
 const (
 	// saveInterval is how much a process loses when it is killed.
 	saveInterval = time.Second
-	lockTimeout  = 10 * time.Second
+	// A run can do without the records, but proxies with a byte limit close without the note.
+	recordTimeout, noteTimeout = 3 * time.Second, 10 * time.Second
 )
 
 // Log is a [lease.Log] that confirms records before they are saved.
 type Log struct {
+	// Unread says why Open has not read the file, or is nil.
+	Unread error
+
 	path   string
 	loaded []lease.Record
 	known  map[name]time.Time // Until of each record, as this process has read or written it
@@ -45,19 +51,24 @@ func nameOf(r lease.Record) name {
 	return name{key: r.Key, target: r.Target}
 }
 
-// Open reads a lease file. It creates the file and its directory if needed.
+// Open reads a lease file. It creates the file and its directory if needed. If another process keeps the file locked, the log starts
+// empty: see [Log.Unread].
 func Open(path string) (*Log, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return nil, err
 	}
+	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
+		_ = os.Remove(runPath(path)) // the user deletes the lease file to start afresh
+	}
 	l := &Log{path: path, known: map[name]time.Time{}, changed: map[name]lease.Record{}}
-	err := l.withFile(func(file lease.Log) error {
+	err := l.withFile(recordTimeout, func(file lease.Log) error {
 		return file.Load(func(r lease.Record) error {
 			l.loaded, l.known[nameOf(r)] = append(l.loaded, r), r.Until
 			return nil
 		})
 	})
-	if err == nil {
+	if err == nil || errors.Is(err, boltfile.ErrInUse) {
+		l.Unread = err
 		return l, nil
 	}
 	if _, missing := os.Stat(path); missing == nil {
@@ -66,8 +77,8 @@ func Open(path string) (*Log, error) {
 	return nil, err
 }
 
-func (l *Log) withFile(use func(lease.Log) error) error {
-	file, err := boltlog.Open(boltlog.Config{Path: l.path, Timeout: lockTimeout})
+func (l *Log) withFile(timeout time.Duration, use func(lease.Log) error) error {
+	file, err := boltlog.Open(boltlog.Config{Path: l.path, Timeout: timeout})
 	if err != nil {
 		return err
 	}
@@ -103,7 +114,7 @@ func (*Log) Sync(context.Context, uint64) error { return nil }
 
 // AmendNote changes the note of the file at once, as [lease.Memory.AmendNote] does, so that processes share their byte limits.
 func (l *Log) AmendNote(ctx context.Context, change func(old string) (string, error)) error {
-	return l.withFile(func(file lease.Log) error {
+	return l.withFile(noteTimeout, func(file lease.Log) error {
 		store, err := lease.NewMemory(lease.Config{Log: file})
 		if err != nil {
 			return err
@@ -128,7 +139,7 @@ func (l *Log) save() error {
 	if len(changed) == 0 {
 		return nil
 	}
-	err := l.withFile(func(file lease.Log) error { return l.merge(file, changed) })
+	err := l.withFile(recordTimeout, func(file lease.Log) error { return l.merge(file, changed) })
 	if err != nil {
 		l.mu.Lock()
 		defer l.mu.Unlock()

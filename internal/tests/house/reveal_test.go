@@ -30,6 +30,7 @@ var reveals = []reveal{
 	{"discovery/leases.go", "showLease", "the holder of the lease needs the credentials; no other answer has them"},
 	{"discovery/client/call.go", "Client.authorize", "shows the API its token"},
 	{"command/internal/remote/lease.go", "documentOf", "prints the URL of a proxy to the one who leased it"},
+	{"command/internal/cachelog/roster.go", "newRoster", "digests all logins together by PBKDF2, so that an edited one voids the verdicts of earlier runs"},
 	{"command/successor.go", "notice.signatures", "signs a notice to another replica, so that no token is sent"},
 	{"command/entrance.go", "commandRun.withLogin", "gives the user's command the token of its own gateway"},
 	{"command/access.go", "access.statusPage", "shows the user a token that only reads, on loopback, until the command ends"},
