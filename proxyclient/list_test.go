@@ -56,6 +56,18 @@ func TestMalformedProxyIsNamedByItsLine(t *testing.T) {
 	}
 }
 
+func TestTypoIsNotTakenForATitle(t *testing.T) {
+	for _, typo := range []string{
+		"http:/squid:3128", "http//squid:3128", "http://squid:3128/x", "squid 3128", "localhost", "http://proxy.test/3128", "proxy.test/3128",
+		"user@proxy.test", "127,0,0,2:8080", ":8080", "${HOST}:${PORT}", "http://user:pw@my-proxy:PORT", "/etc/proxies.txt",
+	} {
+		_, err := proxyclient.New(t.Context(), proxyclient.Config{Proxies: []string{"127.0.0.1:1", typo}, ProbeURL: "invalid"})
+		if !strings.Contains(fmt.Sprint(err), "Proxies[1]") {
+			t.Errorf("%s: got %v, want an error for its line", typo, err)
+		}
+	}
+}
+
 func TestWholeListInOneElementIsReadLikeAFile(t *testing.T) {
 	w := world.New(t)
 	open(t, w, "127.0.0.1:99999\n"+w.StartProxy(world.ProxyConfig{}).URL)

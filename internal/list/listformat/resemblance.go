@@ -8,16 +8,20 @@ import (
 
 var (
 	// legend matches a line that names a format, such as ip:port:user:pass.
-	legend = regexp.MustCompile(`(?i)\b(host|hostname|ip|address|proxy):port\b`)
+	legend = regexp.MustCompile(`(?i)(^|[^\w.-])(host|hostname|ip|address|proxy):port\b`)
 	// proxyPart matches what titles lack. They do have times, links and mail addresses.
 	proxyPart = regexp.MustCompile(strings.Join([]string{
-		`\d+(\.\d+){3}`,                // an IPv4 address
-		`::[[:xdigit:]]|\]:\d`,         // an IPv6 address
-		`\.\pL+:\S`,                    // a domain and a port
-		`:\S+@`,                        // a login
-		`^\S+\.\pL+[\s:,;|]+\d+(\s|$)`, // a wrong separator
-		`^\w+://[^/]*/?$`,              // a URL without a path
-		`^[\w-]+[.:][^\s/]+$`,          // one word that begins like a host
+		`\d+(\.\d+){3}`,                    // an IPv4 address
+		`::[[:xdigit:]]|\]:\d`,             // an IPv6 address
+		`\.\pL+:\S`,                        // a domain and a port
+		`:\S+@`,                            // a login
+		`^\S+\.\pL+[\s:,;|]+\d+(\s|$)`,     // a wrong separator
+		`^\w+://[^/]*/?$`,                  // a URL without a path
+		`^[\w-]+[.:][^\s/]+$`,              // one word that begins like a host
+		`^(\S*\pL|\S*,\d+)?:\d\S*$`,        // one word with a port
+		`^[a-z]\S*/\d+$|^[a-z][\w-]* \d+$`, // a port without a colon
+		`^\S+@\S+$|^localhost$`,            // a host without a port
+		`\$\{|^/\w\S+$`,                    // a variable or a path, in place of its content
 	}, "|"))
 )
 
