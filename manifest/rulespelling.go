@@ -44,6 +44,9 @@ func spellingWarning(line string) string {
 // rightSpelling returns the first known field that a pattern finds as FIELD=VALUE, or "".
 func rightSpelling(pattern *regexp.Regexp, text string) string {
 	for _, match := range pattern.FindAllStringSubmatch(text, -1) {
+		if match[2] == "" && match[0][0] != ',' { // the last word of a name, as in "exchange rate"
+			continue
+		}
 		for _, field := range ruleFieldNames() {
 			if !strings.EqualFold(field, fromSynonym(match[1])) {
 				continue

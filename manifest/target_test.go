@@ -123,7 +123,7 @@ func TestTextThatResemblesAFieldStaysValid(t *testing.T) {
 	for line, warns := range map[string]bool{
 		"a,blockedText=Sorry,pace:none": true, "pace:none": true, `a,blockedText="Sorry,pace:none"`: false,
 		"a,blockedText=Sorry, rate limit reached": false, "a,blockedText=Sorry, reason: bot": false, "rate": false,
-		"a,selector=tag=flat rate": false,
+		"a,selector=tag=flat rate": false, "exchange rate": false, "api.test:count": false,
 	} {
 		if _, warning, err := manifest.ParseRule(line + ",rate=1"); err != nil || strings.Contains(warning, "equals sign") != warns {
 			t.Errorf("%s: got %q, %v", line, warning, err)
