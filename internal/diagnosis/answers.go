@@ -43,7 +43,7 @@ func (f *Facts) blockPage() finding {
 		field = "blockedText=" + ruleText(s.Text)
 	}
 	one := found(f.stateAfter(m.Suspected), "block_page", f.site()+" may be sending a block page",
-		fmt.Sprintf("Several different URLs have returned %s (status %d). Since the fleet noticed that, so did %d of the last %d responses.",
+		fmt.Sprintf("Several different URLs have returned %s (status %d). In the last minute, that was at least %d of %d responses.",
 			what, s.Status, m.Suspected, max(m.Suspected, m.answered())),
 		"Check one of the responses. If it is a block page, add a block-page matcher, so that the fleet backs off and retries through another proxy.")
 	switch {

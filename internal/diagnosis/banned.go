@@ -33,6 +33,9 @@ func (f *Facts) banned() finding {
 	if 2*served > n {
 		one.Evidence += choose(n == 1, " It", " They") + " worked on this site before."
 		one.Remedy = "Set " + f.anInterval() + " in the target's rule to crawl more slowly: at this rate, new proxies may be banned too." + hintClear
+		if f.usable() > 0 && f.Learned.Interval == 0 { // the others are served at full speed
+			one.Remedy = "If more proxies get banned, set " + f.anInterval() + " in the target's rule to crawl more slowly. " + replaceBanned
+		}
 	}
 	return one
 }

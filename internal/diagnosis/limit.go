@@ -101,8 +101,7 @@ func (f *Facts) rate() finding {
 		return found(traffic.Slowed, "limit_per_address", f.site()+" seems to have a per-IP rate limit",
 			pace+f.yield()+"The site refuses the busiest addresses and keeps serving the others.", f.moreAddresses())
 	}
-	certain := f.RefusalsEnd && f.Minute.isRefusedUnder(2*lossShare)
-	return found(traffic.Slowed, "limit", f.site()+choose(certain, " is", " seems to be")+" rate-limiting requests", pace+unknownScope, tryAddresses)
+	return found(traffic.Slowed, "limit", f.site()+" seems to be rate-limiting requests", pace+unknownScope, tryAddresses)
 }
 
 // yield says what the fleet can get. The learned pace keeps trying shorter intervals, so it counts only as far as pages bear it out.

@@ -88,7 +88,7 @@ func (f *Facts) waits(slowed, banned bool) finding {
 		if f.Healthy > 0 && reason != shortage.ByteLimit { // or else all further requests fail
 			one.state = f.stateAfter(lost)
 		}
-		one.Evidence += count(lost, "request", "requests") + " got no proxy, or exceeded a limit of the gateway. "
+		one.Evidence += count(lost, "request", "requests") + " got no proxy, or exceeded a limit of the gateway; the error of each says which. "
 	}
 	one.Evidence += "Most recent reason: " + strings.TrimSuffix(strings.TrimPrefix(n.Error(), "lease: "), ".") + "."
 	return one
@@ -153,7 +153,7 @@ func (f *Facts) unsent(banned bool) finding {
 	one := found(traffic.Slowed, "requests_unserved", "The fleet is failing requests to "+f.site()+" without sending them",
 		fmt.Sprintf("It did not send %d of %d requests in the last minute: they could not wait any longer for a proxy or for the site, "+
 			"they exceeded a limit of the gateway, or their client gave up. A gateway answers these with an error of its own.", m.Unserved, m.Requests),
-		"Retry them later; the error of each says why it failed. To avoid this, lower the crawler's concurrency, or let requests wait longer "+
+		"The error of each says why it failed. If it has waited too long, retry it later, and lower the crawler's concurrency, or let requests wait longer "+
 			"(wait=5m in the proxy user name, or Wait in leasehttp).")
 	if lossShare*m.Unserved > m.Requests {
 		one.state = traffic.Failing

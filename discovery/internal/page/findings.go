@@ -40,7 +40,7 @@ func findingsOf(all []traffic.Diagnosis) (f findings) {
 			if one.Kind == kindUncompressed {
 				advice = append(advice, shownFinding{one, toneOf(traffic.Idle)})
 			} else {
-				list = append(list, shownFinding{one, toneOf(d.State)})
+				list = append(list, shownFinding{one, toneOfFinding(d.State)})
 			}
 		}
 	}
@@ -96,6 +96,14 @@ func headlineOfWork(all []traffic.Diagnosis, requests int64) (headline, lede str
 		return "The crawl is working", fmt.Sprintf("All %s targets have answered in the last minute.", grouped(active))
 	}
 	return "Most of the crawl is working", fmt.Sprintf("Of %s targets, %s had answers and no trouble in the last minute.", grouped(active), grouped(working))
+}
+
+// toneOfFinding is never that of good news.
+func toneOfFinding(s traffic.State) string {
+	if s == traffic.Working {
+		return toneOf(traffic.Idle)
+	}
+	return toneOf(s)
 }
 
 func toneOf(s traffic.State) string {

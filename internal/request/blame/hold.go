@@ -176,7 +176,7 @@ func (c check) reasonToResume() string {
 	case c.OthersServed:
 		return "the site served other clients"
 	}
-	return "the pause has not helped, and the pages may be private"
+	return "the pause has not helped, so clients get the site's answers"
 }
 
 // evidence returns the end of the reason for a hold that goes on. canary is the answer that the canary request has had, even if Canary leaves it out.
@@ -198,7 +198,7 @@ func (a Answer) suspicion() string {
 	case a.Overloaded() || !a.Kind.Refuses():
 		return "so the site may be down"
 	case a.Kind == classify.Limited:
-		return "so all addresses may be at a rate limit"
+		return "which may be a rate limit"
 	}
 	return "so the site may be refusing all addresses"
 }

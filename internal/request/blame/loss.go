@@ -2,10 +2,14 @@ package blame
 
 import (
 	"slices"
+	"time"
 
 	"github.com/proxyfleet/fleet/internal/decision"
 	"github.com/proxyfleet/fleet/internal/request/classify"
 )
+
+// servesWithin is how recent a page must be to show that a site serves other URLs.
+const servesWithin = 10 * time.Second
 
 // isLost reports whether a request has ended with a refusal, or with another failure in spite of retries.
 func isLost(attempts []Attempt) bool {
@@ -18,12 +22,18 @@ func isLost(attempts []Attempt) bool {
 
 // recordLoss tells the user about a lost request. A few of those make no finding.
 func (v *Visit) recordLoss(attempts []Attempt) {
-	v.lock()
+	now := v.lock()
 	defer v.unlock()
 	s, answer, suspicion := v.site, "a refusal or an error", ""
 	for _, r := range s.refusals {
 		if r.url == v.url {
 			answer, suspicion = r.answerName(), s.suspicionAbout(r)
+		}
+	}
+	if now.Sub(s.canary.lastPage) > servesWithin {
+		suspicion = ", while no page arrived"
+		if attempts[len(attempts)-1].Kind == classify.SiteError {
+			suspicion += ", so the site may be down"
 		}
 	}
 	s.log.Act(decision.GaveUp, decision.Because("after %v, on a request that got %s"+suspicion, decision.N(len(attempts), "attempt"), answer))

@@ -123,7 +123,7 @@ func (v *Visit) returnTurn(a Answer, now time.Time) {
 	switch h, _ := v.passed(a); {
 	case h == nil:
 	case h.hold.cause == causeUnknown: // no refusal has confirmed it
-		v.setHold(h, causeGone, decision.Because("the next request got status %d, which is no refusal", a.Status))
+		v.setHold(h, causeGone, decision.Because("the next request got a server error, which is no refusal"))
 	default:
 		h.hold.next = now
 	}

@@ -1,7 +1,9 @@
 package blame
 
 import (
+	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -42,6 +44,7 @@ type refusal struct {
 	interval time.Duration // of its lease
 
 	// These are facts as of its arrival.
+	status        uint16 // or 0, if a client in another process has got it
 	run           runPlace
 	lone          loneness
 	banned        bool // its address seems banned
@@ -141,8 +144,10 @@ func (r *refusal) isOfAddress() bool {
 func (r *refusal) deniesNewAddress() bool { return r.address.served == 0 && r.Kind.Denies() }
 
 // answerName names the answer for people.
-func (r Refusal) answerName() string {
+func (r *refusal) answerName() string {
 	switch {
+	case r.status >= http.StatusBadRequest && r.Kind != classify.Challenged:
+		return strconv.Itoa(int(r.status))
 	case r.Overloaded:
 		return "503"
 	case r.Limit > 0: // its status may be 403

@@ -136,3 +136,12 @@ func TestShownDecisions(t *testing.T) {
 		})
 	}
 }
+
+func TestSiteThatServesNothingHasNoURLBlamed(t *testing.T) {
+	testenv.Simulation(t)
+	economize(t)
+	banned := ofBan.when(func(r *request) bool { return r.at > seconds(5) }, refuse(403))
+	if a := auditStatements(t, crawl{answers: banned, proxies: 5, length: 90}, ""); a.wrongSuspicions["decision on URL"] != "" {
+		t.Error("a decision says that the site serves other pages")
+	}
+}

@@ -140,7 +140,7 @@ func (t *banTest) concurrency() int { return 1 + t.fetched/pauseFactor }
 func (s *site) classifyBlock(a *address, v Attempt) (known bool) {
 	switch t := &s.bans.test; {
 	case a == t.scout:
-		why := decision.Because("it was refused after %v, so the slowdown stays", decision.N(t.fetched, "page"))
+		why := decision.Because("it was refused, so the slowdown stays")
 		s.log.Act(decision.Tested, why.For("one address at full speed"))
 		s.setBanScout(nil, why)
 		s.setBlocking(harshLimit, why)

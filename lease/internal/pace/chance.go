@@ -60,7 +60,7 @@ func (t *Table) SetChance(target string, passed bool, now time.Time) {
 	if !passed {
 		return
 	}
-	why := decision.Because("slowing down did not help, so the site seems to refuse at random")
+	why := decision.Because("slowing down did not help, so the site seems to refuse at random; cooldowns end too")
 	s.unlearn(why, now)
 	s.setBlocking(unknownBlocks, why)
 	s.setBanScout(nil, why)

@@ -25,7 +25,7 @@ func (c *concurrency) refuse(a *address, v Attempt, r Refusal, first bool, log d
 		c.since = v.Now
 		if v.Concurrent > 0 {
 			served := max(int(math.Round(ratio(a.cycle.busy, max(a.cycle.last, 1)))), 1)
-			c.set(served, log, decision.Because("an address was refused early, with %d requests in flight", v.Concurrent+1))
+			c.set(served, log, decision.Because("an address was refused while it had %d requests in flight", v.Concurrent+1))
 		}
 	case v.Sent.After(c.since):
 		c.set(0, log, decision.Because("the refusals go on with fewer requests in flight"))

@@ -178,11 +178,11 @@ func (t *Table) Unlearn(target string, now time.Time) {
 //
 // TestSlowdownsEndWithTheErrorsOfABackend fails without this.
 func (s *site) unlearn(why decision.Reason, now time.Time) {
+	s.concurrency.forget(s.log, why)
 	s.setPace(learner{}, why)
 	s.lesson = lesson{number: s.lesson.number, final: true, void: true}
 	s.setScout(nil, why)
 	s.scout = scout{}
-	s.concurrency.forget(s.log, why)
 	s.slowdowns = 0
 	s.usualBlock = 0
 	for _, a := range s.addresses {

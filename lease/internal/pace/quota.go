@@ -68,12 +68,12 @@ func (t *Table) Spent(v Attempt, q Stated) (believed bool) {
 		return false
 	}
 	a := s.address(v)
-	why := decision.Because("the site states that a quota of %v is spent for %v", decision.N(q.Limit, "request"), q.Reset)
-	s.log.ChangeAddress(a.proxy, "in use", "quota spent", why)
+	why := decision.Because("the site states that a quota of %v is spent", decision.N(q.Limit, "request"))
+	s.log.ChangeAddress(a.proxy, "in use", "quota spent", why.For("for %v", q.Reset))
 	if q.Shared {
-		s.log.Act(decision.Paused, why.For("one client"))
+		s.log.Act(decision.Paused, why.For("one client, for %v", q.Reset))
 	} else {
-		s.log.ActOn(a.proxy, decision.Cooldown, why)
+		s.log.ActOn(a.proxy, decision.Cooldown, why.For("for %v", q.Reset))
 		a.quota.Spend(q.Limit, q.Reset, v.Now)
 		a.derived = false
 	}

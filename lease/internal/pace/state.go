@@ -20,7 +20,11 @@ func (s *site) setPace(to learner, why decision.Reason) {
 	case before == 0 && after == 0:
 	case after == 0:
 		s.log.Change(from, "full speed", why)
-		s.log.Act(decision.FullSpeed, why)
+		if s.concurrency.most == 0 {
+			s.log.Act(decision.FullSpeed, why)
+		} else {
+			s.log.Act(decision.SpedUp, why.For("to any pace, with limited concurrency"))
+		}
 	case after.Round(time.Microsecond) > before.Round(time.Microsecond): // learner.hurried keeps the interval but for rounding
 		s.log.Change(from, "slowed to "+amount.Duration(after), why)
 		s.log.Act(decision.Slowed, why.For("to one request every %v per address", after))
@@ -129,9 +133,9 @@ func reasonOf(a *address, r Refusal) decision.Reason {
 	got := "an address got " + r.answerName()
 	switch {
 	case r.RetryAfter > 0:
-		return decision.Because("an address was refused after %v, with a Retry-After of %v, which suggests a rate limit", decision.N(a.cycle.pages, "page"), r.RetryAfter)
+		return decision.Because("an address was refused with a Retry-After of %v, which suggests a rate limit", r.RetryAfter)
 	case !a.served:
 		return decision.Because(got + " before its first page")
 	}
-	return decision.Because(got+" after %v, at one request every %v, which may be a rate limit", decision.N(a.cycle.pages, "page"), a.gap)
+	return decision.Because(got+" when its requests were %v apart, which may be a rate limit", a.gap)
 }
