@@ -15,10 +15,10 @@ GENERATE = go run -modfile=tools/generate/go.mod sigs.k8s.io/controller-tools/cm
 REFERENCE = $(GOBUILD) -buildvcs=false -ldflags '-s -w' -o bin/_reference/ ./cmd/proxyfleet ./hack/reference && \
 	bin/_reference/reference $(1) bin/_reference/proxyfleet
 
-# The checks leave out debug information, which takes an eighth of the time to compile.
+# The checks leave out debug information, which takes an eighth of the time to compile. So does the quickstart, to share its packages with them.
 QUICK = -gcflags=all=-dwarf=false
 GIVEN_GOFLAGS := $(shell go env GOFLAGS)
-test test-core test-simulations test-real test-race test-newest-go test-backends: export GOFLAGS = $(GIVEN_GOFLAGS) $(QUICK)
+quickstart test test-core test-simulations test-real test-race test-newest-go test-backends: export GOFLAGS = $(GIVEN_GOFLAGS) $(QUICK)
 # The others compile as GOBUILD does, so that the dependencies are compiled once for them and for the programs that tests build.
 # "go tool" would ignore these flags, and compile the standard library again.
 compile lint compat bin/programs/nfpm bin/programs/go-licenses: export CGO_ENABLED = 0

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/proxyfleet/fleet/gateway"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/traffic"
 )
@@ -123,6 +124,7 @@ func imageWait(t *testing.T, imageHost string, refuses func(proxy string, number
 
 // At the pace of the pages, 200 images would wait for over five minutes.
 func TestAssetsKeepTheirPaceWithoutTheLimitOfThePages(t *testing.T) {
+	testenv.Simulation(t)
 	for _, first := range []int{3, 50, 88, 95, 150} {
 		if waited := imageWait(t, "shop.test", func(_ string, n int) bool { return n%100 == first%100 && n >= first }); waited > 0 {
 			t.Errorf("after a chance refusal of image %d, the images have waited %v", first, waited)

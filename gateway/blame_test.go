@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 )
 
@@ -96,6 +97,7 @@ func TestProxyThatRefusesSeveralTargetsHasFailed(t *testing.T) {
 
 // Whatever one target answers, and whatever the proxies answer for it, every proxy stays free for another target.
 func TestOneTargetTakesNoCapacityFromAnother(t *testing.T) {
+	testenv.Simulation(t)
 	for seed := range uint64(30) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			virtual(t, func(f *fixture) {

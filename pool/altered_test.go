@@ -5,11 +5,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/pool"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
 func TestMembersThatAWebhookAltersStay(t *testing.T) {
+	testenv.Simulation(t)
 	for _, onEdits := range []bool{false, true} {
 		webhook := func(s *proxy.Spec, creates bool) {
 			if creates || onEdits {
@@ -40,6 +42,7 @@ func TestMembersThatAWebhookAltersStay(t *testing.T) {
 }
 
 func TestTemplateThatAdoptsAnAlterationReplacesNothing(t *testing.T) {
+	testenv.Simulation(t)
 	run(t, fixed(3, 6), func(w *world) {
 		w.image("approved")
 		w.wait(time.Hour)

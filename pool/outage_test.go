@@ -70,6 +70,7 @@ func TestHostIsSilentForADay(t *testing.T) {
 }
 
 func TestOutageOfProviderCausesNoChurn(t *testing.T) {
+	testenv.Simulation(t)
 	for name, outage := range outages("a", "b") {
 		t.Run(name, func(t *testing.T) {
 			run(t, inZones(4, 8), func(w *world) {
@@ -119,6 +120,7 @@ func TestFullPoolTriesTheNextZone(t *testing.T) {
 }
 
 func TestPoolWithoutSparePlacePrefersAZoneThatWorks(t *testing.T) {
+	testenv.Simulation(t)
 	for _, restarts := range []bool{false, true} {
 		run(t, inZones(4, 4), func(w *world) {
 			w.wait(time.Minute)

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/pool"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -20,6 +21,7 @@ func (w *world) holds() (types string) {
 }
 
 func TestConditionsFollowARollout(t *testing.T) {
+	testenv.Simulation(t)
 	const done, reconciling, stalled = "Ready ", "Ready Reconciling ", "Ready Stalled "
 	for name, c := range map[string]struct {
 		edit        func(*pool.Spec)

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/pool"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -47,6 +48,7 @@ func TestRecoveredMemberStays(t *testing.T) {
 }
 
 func TestSuccessorThatIsNeverReadyStopsRepairs(t *testing.T) {
+	testenv.Simulation(t)
 	run(t, fixed(5, 9), func(w *world) {
 		w.cause(troubles{dead: "p-6"})
 		w.die("p-1", "p-2")
@@ -72,6 +74,7 @@ func TestRestartDeletesNoDeadMemberEarly(t *testing.T) {
 }
 
 func TestFullPoolKeepsDeadMember(t *testing.T) {
+	testenv.Simulation(t)
 	run(t, fixed(3, 3), func(w *world) {
 		w.die("p-1")
 		w.wait(time.Hour)
@@ -114,6 +117,7 @@ func TestRepairsAndFailingProbeURLsAreNoLimit(t *testing.T) {
 }
 
 func TestOtherFailuresOfProbesReplaceNone(t *testing.T) {
+	testenv.Simulation(t)
 	for name, trouble := range map[string]troubles{
 		"the URL fails":         {urlFails: "p-"},
 		"the URL fails for one": {urlFails: "p-a-1"},
@@ -148,6 +152,7 @@ func TestMemberThatServesPagesStays(t *testing.T) {
 }
 
 func TestInterruptedRepairKeepsItsSuccessor(t *testing.T) {
+	testenv.Simulation(t)
 	for name, interrupt := range map[string]func(*world){
 		"restart":       func(w *world) { w.kill(); w.lead() },
 		"the URL fails": func(w *world) { w.cause(troubles{dead: "p-4", urlFails: "p-"}) },
@@ -173,6 +178,7 @@ func TestInterruptedRepairKeepsItsSuccessor(t *testing.T) {
 }
 
 func TestSurplusDuringAnOutageIsNoSuccessor(t *testing.T) {
+	testenv.Simulation(t)
 	for _, trouble := range []troubles{{urlFails: "p-"}, {cutOff: []string{"a"}}, {cutOff: []string{"a", "b", "c"}}} {
 		spec := fixed(6, 9)
 		spec.Zones = []string{"a", "b", "c"}

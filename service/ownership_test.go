@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease/handover"
 	"github.com/proxyfleet/fleet/manifest"
 	"github.com/proxyfleet/fleet/pool"
@@ -83,6 +84,7 @@ func (l *lab) replaceMembers(s *service.Service) {
 }
 
 func TestCopyDeletesNoInstance(t *testing.T) {
+	testenv.Simulation(t)
 	for name, c := range map[string]struct {
 		edit             []string
 		dropsField       bool

@@ -205,6 +205,7 @@ func blockedSession(t *testing.T, matcher bool, proxies int, cookie string) (cap
 }
 
 func TestReportMovesASessionAsSoonAsAMatcher(t *testing.T) {
+	testenv.Simulation(t)
 	matched, reported := blockedSession(t, true, 5, ""), blockedSession(t, false, 5, "")
 	if reported > matched {
 		t.Errorf("%d block pages with reports, and %d with a matcher", reported, matched)

@@ -87,6 +87,7 @@ func TestURLThatFailsEverywhereKeepsTheSiteOnTheHost(t *testing.T) {
 }
 
 func TestSiteThatRefusesEveryoneHearsLittleFromTheHost(t *testing.T) {
+	testenv.Simulation(t)
 	for _, session := range []string{"", "me"} {
 		synctest.Test(t, func(t *testing.T) {
 			deny := func(w http.ResponseWriter, _ *http.Request) {

@@ -73,6 +73,7 @@ func (s captchaSite) crawl(t *testing.T) (pages, captchas int) {
 
 // The crawler has time for about 570 requests.
 func TestReportedPagesAreCompared(t *testing.T) {
+	testenv.Simulation(t)
 	for name, test := range map[string]struct {
 		site            captchaSite
 		pages, captchas int

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/request/route"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
 // halfThen returns a site that sends half of a page before another handler takes over.
@@ -66,6 +67,7 @@ func TestProxyThatBreaksOffEveryBodyLeaves(t *testing.T) {
 }
 
 func TestSiteThatBreaksOffCostsNoProxyItsPlace(t *testing.T) {
+	testenv.Simulation(t)
 	for _, percent := range []int{20, 50, 100} {
 		var faults []string
 		for seed := range uint64(2) {

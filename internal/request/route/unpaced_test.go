@@ -10,6 +10,7 @@ import (
 )
 
 func TestPaceNoneOnlyRetries(t *testing.T) {
+	testenv.Simulation(t)
 	for _, refusal := range []int{http.StatusForbidden, http.StatusTooManyRequests, http.StatusServiceUnavailable} {
 		eachSetup(t, func(f *rig) {
 			testenv.Check(f, f.store.SetTargets([]lease.Rule{{Name: "shop.test", Pace: lease.PaceNone}}))

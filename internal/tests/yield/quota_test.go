@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/pause"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
 const api = "api.shop.test"
@@ -108,6 +109,7 @@ func longQuota(n, left int, period time.Duration) limit {
 func ofKey(l *limit) { l.key = byKey }
 
 func TestLongQuotaIsUsedUp(t *testing.T) {
+	testenv.Simulation(t)
 	const hour, day = time.Hour, 24 * time.Hour
 	for name, test := range map[string]struct {
 		quota limit
@@ -219,6 +221,7 @@ func TestSubdomainsShareAQuota(t *testing.T) {
 }
 
 func TestLearnedLimitHoldsOnlyWhereItWasSeen(t *testing.T) {
+	testenv.Simulation(t)
 	onSearch := func(l *limit) { l.only = isSearch }
 	for name, test := range map[string]struct {
 		answers   behaviour
@@ -250,6 +253,7 @@ func TestLearnedLimitHoldsOnlyWhereItWasSeen(t *testing.T) {
 
 // The moment at which the other hosts begin decides how often the pace is tested, so that the median of several counts.
 func TestLimitSpreadsToWhatIsRefusedToo(t *testing.T) {
+	testenv.Simulation(t)
 	var refused []int
 	for first := 98; first <= 102; first++ {
 		withScript(t, fmt.Sprint("after ", first), crawl{answers: perSecond(0.3).behaviour(), proxies: 4, workers: 4}, func(c *script) {
