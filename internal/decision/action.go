@@ -52,7 +52,7 @@ func (r Record) repeats(earlier Record) bool {
 		return false
 	}
 	switch r.Action {
-	case Cooldown, UsedLast, GaveUp: // each reason is about other addresses or requests
+	case Cooldown, UsedLast: // each reason is about other addresses
 		return earlier.Reason.format == r.Reason.format
 	case Paused:
 		return earlier.Reason.detail == r.Reason.detail

@@ -25,9 +25,10 @@ func (v *Visit) recordLoss(attempts []Attempt) {
 	now := v.lock()
 	defer v.unlock()
 	s, answer, suspicion := v.site, "a refusal or an error", ""
-	for _, r := range s.refusals {
+	for _, r := range slices.Backward(s.refusals) {
 		if r.url == v.url {
 			answer, suspicion = r.answerName(), s.suspicionAbout(r)
+			break
 		}
 	}
 	if now.Sub(s.canary.lastPage) > servesWithin {
@@ -39,14 +40,31 @@ func (v *Visit) recordLoss(attempts []Attempt) {
 	s.log.Act(decision.GaveUp, decision.Because("after %v, on a request that got %s"+suspicion, decision.N(len(attempts), "attempt"), answer))
 }
 
-// suspicionAbout returns the end of the reason for a loss. URLs that have worked after the same answer speak for a limit.
+// suspicionAbout returns the end of the reason for a loss. A bad URL stays refused, while the addresses that have tried it go on getting pages.
+// At a limit, the URL works later.
 func (s *site) suspicionAbout(last *refusal) string {
-	passes := s.totals.cleared[last.Kind] > 0
+	var alike, passed, ofURLs int
+	for _, r := range s.refusals {
+		if r.Kind != last.Kind || r.Overloaded != last.Overloaded || r.isOfAddress() {
+			continue
+		}
+		alike++
+		if r.isCleared() {
+			passed++
+		} else if r.outlastsPage() {
+			ofURLs++
+		}
+	}
 	switch {
-	case s.badURLs && last.repeated && !last.isReported() && (!passes || !s.slowdown.hasLimit()):
-		return "; the site serves other pages, so some URLs may be the cause"
-	case passes && last.Kind == classify.Limited && !last.Overloaded:
-		return ", which may be a rate limit"
+	case ofURLs > passed+1:
+		return "; the site serves other pages, so some URLs may be the cause, which --access-log-urls shows"
+	case 2*passed > alike && last.Kind != classify.Unanswered:
+		return "; other URLs worked after that answer, which may be a rate limit or chance"
 	}
 	return ""
+}
+
+// outlastsPage reports whether a URL was refused repeatedly, at an address that needed no backoff for its next page.
+func (r *refusal) outlastsPage() bool {
+	return r.repeated && !r.isReported() && r.address.lastPage > r.number[ofSite]
 }

@@ -33,10 +33,10 @@ var claims = map[string][]cause{
 var (
 	wordsOf = map[cause]*regexp.Regexp{
 		ofBan:        regexp.MustCompile(`\b(a ban|bans|banned)\b`),
-		ofLimit:      regexp.MustCompile(`\blimit\b|enforces|quota .*is spent`),
+		ofLimit:      regexp.MustCompile(`\blimit\b|enforces|quota .*is spent|spent quota`),
 		ofURL:        regexp.MustCompile(`URLs (blamed|\w+ (be )?the cause)`),
 		ofOutage:     regexp.MustCompile(`^outage|outage explains|be down|refusing all addresses`),
-		ofChance:     regexp.MustCompile(`^chance|at random|requests at any pace`),
+		ofChance:     regexp.MustCompile(`^chance|or chance|at random|requests at any pace`),
 		ofConnection: regexp.MustCompile(`flaky`),
 	}
 	suspicion = regexp.MustCompile(`\b(may|seems?|seemed|appears|suspected|suggests|whether|in doubt|advertises)\b`)
@@ -114,7 +114,9 @@ func (a *statements) checkFinding(f traffic.Finding) {
 	switch {
 	case strings.HasPrefix(f.Kind, "limit"):
 		a.named[ofLimit] = true
-	case f.Kind == "block_page", f.Kind == "all_blocked" && a.site.has(ofBan):
+	case f.Kind == "all_blocked":
+		a.named[ofBan], a.named[ofOutage] = true, true
+	case f.Kind == "block_page":
 		a.named[ofBan] = true
 	case f.Kind == "pages_refused", f.Kind == "site_errors":
 		a.named[ofURL] = true
@@ -126,10 +128,11 @@ func (a *statements) checkFinding(f traffic.Finding) {
 func (a *statements) checkDecision(d traffic.Decision) {
 	text := d.Change + ": " + d.Reason
 	a.checkFigures(d.Change, text)
+	either := strings.Contains(text, "limit or chance") && (a.site.has(ofLimit) || a.site.has(ofChance))
 	for c, words := range wordsOf {
 		if words.MatchString(text) {
 			a.named[c] = true
-			a.judge(fmt.Sprintf("decision on %s", c), a.site.has(c), text, text)
+			a.judge(fmt.Sprintf("decision on %s", c), a.site.has(c) || either, text, text)
 		}
 	}
 }

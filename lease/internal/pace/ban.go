@@ -122,7 +122,7 @@ func (s *site) acceptBans(why decision.Reason, now time.Time) {
 	s.setBlocking(singleBans, why)
 	s.bans.cured = 0
 	s.bans.test = next
-	s.unlearn(decision.Because("the refused addresses seem banned for another reason than their pace").For("for the remaining addresses"), now)
+	s.unlearn(decision.Because("the refused addresses seem banned, but not for their speed").For("for the remaining addresses"), now)
 }
 
 // endBlock takes a block that a page has ended. A short one may be chance, so it takes several of those to show a limit. A site

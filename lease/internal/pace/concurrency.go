@@ -37,7 +37,7 @@ func (c *concurrency) refuse(a *address, v Attempt, r Refusal, first bool, log d
 // check ends the limit if a request was refused that was alone. A site that limits only concurrent requests serves a single one.
 func (c *concurrency) check(v Attempt, log decision.Recorder) {
 	if v.Concurrent == 0 {
-		c.set(0, log, decision.Because("a request was refused although it was the only one of its address"))
+		c.set(0, log, decision.Because("single requests are refused too, so concurrency is not the cause"))
 	}
 }
 

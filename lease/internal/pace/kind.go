@@ -18,7 +18,7 @@ const (
 func (r Refusal) answerName() string {
 	switch {
 	case r.Limit > 0:
-		return "a refusal for a spent quota"
+		return "a refusal that suggests a spent quota"
 	case r.RetryAfter > 0:
 		return "a refusal with a Retry-After"
 	}

@@ -162,7 +162,7 @@ func (t *Table) Tolerate(target string, now time.Time) {
 	}
 	s.tolerant = true
 	s.scout.cheap = true
-	s.leavePaces(decision.Because("the site keeps serving addresses that it has often refused"), now)
+	s.leavePaces(decision.Because("refusals have had no lasting effect, so the fleet tries a faster pace"), now)
 }
 
 // Unlearn takes the news that proxies have caused the silence of a target. It undoes the slowdowns, unless the target has refused in other ways.

@@ -38,7 +38,7 @@ func (s *site) setPace(to learner, why decision.Reason) {
 // shortenPace applies one of the small steps. The last one ends the pace.
 func (s *site) shortenPace(to learner) {
 	if to.start == 0 && s.fresh.start > 0 {
-		s.setPace(to, decision.Because("the fastest address kept getting pages at ever shorter intervals; the others follow as they get theirs"))
+		s.setPace(to, decision.Because("one address was served at ever shorter intervals, and the others follow gradually"))
 	}
 	s.fresh = to
 }
