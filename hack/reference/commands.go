@@ -19,20 +19,20 @@ const (
 
 // commands returns a table of the commands of a program, and a section for each. A flag is described once.
 func commands(program string) (string, error) {
-	all, err := readCommands(program, "proxyfleet", "")
+	all, err := readCommands(program, "proxyfleet")
 	if err != nil {
 		return "", err
 	}
 	all = slices.DeleteFunc(all, func(c command) bool { return len(c.subcommands) > 0 })
 	described := map[option]string{}
 	shared := flagTable(sharedFlags(all), sharedHeading, described)
-	var index [][]string
+	var index []string
 	var sections strings.Builder
 	for _, c := range all {
-		index = append(index, []string{link(code(strings.TrimPrefix(c.name, "proxyfleet ")), c.name), markdown(c.summary)})
+		index = append(index, link(code(strings.TrimPrefix(c.name, "proxyfleet ")), c.name))
 		sections.WriteString(c.section(described))
 	}
-	return table(index, "command", "purpose") + sections.String() + "## " + sharedHeading + "\n\n" + shared, nil
+	return "Commands: " + strings.Join(index, ", ") + ".\n\n" + sections.String() + "## " + sharedHeading + "\n\n" + shared, nil
 }
 
 func sharedFlags(all []command) []option {

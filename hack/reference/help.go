@@ -12,11 +12,11 @@ import (
 
 // command is what the help of a command says.
 type command struct {
-	name, summary string
-	text          string
-	usage         string
-	groups        []flagGroup
-	subcommands   []command // with name and summary only
+	name        string
+	text        string
+	usage       string
+	groups      []flagGroup
+	subcommands []command // with a name only
 }
 
 type flagGroup struct {
@@ -30,7 +30,7 @@ type option struct{ name, syntax, text string }
 var (
 	helpSection = regexp.MustCompile(`(?m)^(\S.*):\n((?: .*\n|\n+ .*\n)+)`)
 	flagLine    = regexp.MustCompile(`(?m)^ +((?:-\w, )?(--[\w-]+).*?)  +(\S.*)$`)
-	commandLine = regexp.MustCompile(`(?m)^  (\S+) +(.+)$`)
+	commandLine = regexp.MustCompile(`(?m)^  (\S+) +.+$`)
 	// continuation begins the rest of a wrapped entry.
 	continuation = regexp.MustCompile(`\n {8,}`)
 	completion   = regexp.MustCompile(`(?m)^--[\w-]+`)
@@ -45,7 +45,7 @@ func parseHelp(name, help string) command {
 			c.usage = lines
 		case strings.HasSuffix(title, " Commands"), strings.HasSuffix(title, " Command"):
 			for _, line := range commandLine.FindAllStringSubmatch(continuation.ReplaceAllString(lines, " "), -1) {
-				c.subcommands = append(c.subcommands, command{name: name + " " + line[1], summary: line[2]})
+				c.subcommands = append(c.subcommands, command{name: name + " " + line[1]})
 			}
 		default:
 			group := flagGroup{title: title}
@@ -68,18 +68,17 @@ func (c command) flags() (all []option) {
 }
 
 // readCommands returns a command and all below it, except those that cobra adds.
-func readCommands(program, name, summary string) ([]command, error) {
+func readCommands(program, name string) ([]command, error) {
 	c, err := readCommand(program, name)
 	if err != nil {
 		return nil, err
 	}
-	c.summary = summary
 	all := []command{c}
 	for _, sub := range c.subcommands {
 		if sub.name == "proxyfleet help" || sub.name == "proxyfleet completion" {
 			continue
 		}
-		below, err := readCommands(program, sub.name, sub.summary)
+		below, err := readCommands(program, sub.name)
 		if err != nil {
 			return nil, err
 		}

@@ -77,7 +77,7 @@ func (p *page) routes() (string, error) {
 	described := map[parameter]string{}
 	for _, op := range all {
 		p.heading, p.omitted = op.Summary, op.Omit
-		index = append(index, []string{link(op.Summary, op.Summary), code(op.route), op.Role})
+		index = append(index, []string{link(code(op.route), op.Summary), op.Role})
 		sections.WriteString("### " + op.Summary + "\n\n" + code(op.route) + "\n\n")
 		if op.Description != "" {
 			sections.WriteString(strings.TrimSpace(op.Description) + "\n\n")
@@ -89,7 +89,7 @@ func (p *page) routes() (string, error) {
 			}
 		}
 	}
-	return table(index, "purpose", "route", "role") + sections.String(), err
+	return table(index, "route", "role") + sections.String(), err
 }
 
 // parameters returns the table of a route's query and headers. Those of an earlier route are only named.
