@@ -190,9 +190,6 @@ func (c *commandRun) runFleet(ctx context.Context) error {
 func (c *commandRun) census(ctx context.Context) (startup.Census, error) {
 	s := c.service
 	f := startup.Fleet{Started: c.started, Records: s.Store(), Leases: s.Fleet().Leases(), Sources: c.sources, Statuses: s.ProxySources, Pools: s.Pools().List}
-	if c.runs != nil {
-		f.Failing = c.runs.Verdicts.IsFailing
-	}
 	census, err := f.Census(ctx)
 	switch {
 	case err != nil, c.runs == nil:

@@ -25,6 +25,7 @@ type shellLoop struct {
 	list, entries    string
 	probes, refusals atomic.Int32
 	stderr           string
+	down, slow       atomic.Bool // all proxies but the first
 }
 
 func newShellLoop(t *testing.T, proxies, banned int) *shellLoop {
@@ -35,7 +36,12 @@ func newShellLoop(t *testing.T, proxies, banned int) *shellLoop {
 	l := &shellLoop{T: t, list: filepath.Join(t.TempDir(), "proxies.txt")}
 	for i := range proxies {
 		p := mocknet.Loopback(t).StartProxy(mocknet.ProxyConfig{Intercept: func(w http.ResponseWriter, r *http.Request) bool {
+			if i > 0 && l.slow.Load() {
+				<-time.After(time.Second)
+			}
 			switch {
+			case i > 0 && l.down.Load():
+				w.WriteHeader(http.StatusProxyAuthRequired)
 			case r.Host == "probe.test":
 				l.probes.Add(1)
 			case i < banned:
@@ -157,5 +163,16 @@ func TestLoopStartsBesideAListThatHangs(t *testing.T) {
 	l.run(0, "--proxies", "http://"+vendor.Addr().String())
 	if abandoned.Load() {
 		t.Error("the probes have waited for the timeout of the download")
+	}
+}
+
+func TestLoopWaitsForProxiesThatHaveRecovered(t *testing.T) {
+	l := newShellLoop(t, 3, 0)
+	l.down.Store(true)
+	first := l.run(0, "--gateway-user", "session=a")
+	l.down.Store(false)
+	l.slow.Store(true)
+	if l.run(0, "--gateway-user", "session=b") == first {
+		t.Errorf("two sessions share an address:\n%s", l.stderr)
 	}
 }

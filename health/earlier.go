@@ -7,9 +7,6 @@ import (
 	"github.com/proxyfleet/fleet/internal/carryover"
 )
 
-// failingDelay lets the healthy proxies of a long list go before those that have failed in an earlier run.
-const failingDelay = 2 * time.Second
-
 // recall ends a probe with the verdict of an earlier run, and reports whether there was one. The proxy may have died since, so it is stale: the
 // first request that wants it has it probed.
 func (e *Engine) recall(ctx context.Context, p *probe) bool {
@@ -27,12 +24,8 @@ func (e *Engine) recall(ctx context.Context, p *probe) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	defer e.reschedule(p)
-	switch {
-	case p.abandoned:
-	case v.Healthy:
+	if !p.abandoned {
 		e.adopt(p.entry, v, now)
-	default:
-		p.entry.due = now.Add(failingDelay)
 	}
 	return true
 }

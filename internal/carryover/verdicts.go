@@ -3,7 +3,6 @@ package carryover
 import (
 	"context"
 	"maps"
-	"slices"
 	"sync"
 	"time"
 )
@@ -14,15 +13,13 @@ const (
 	patience = time.Second
 	// The second round of fresh probes keeps one dead proxy from costing the probes of a whole list.
 	firstRound, secondRound = 1, 4
-	// maxRetried is how many failing proxies are probed at the start. More silent ones could occupy all workers of the engine.
-	maxRetried = 64
 	// A probe that the end of a run cancels has failed if it has taken minSilence longer than three times the latency.
 	minSilence = time.Second / 2
 )
 
 // Verdict is the health of a proxy.
 type Verdict struct {
-	// At is the time of the last probe or page of a healthy proxy, and otherwise that of the first failure.
+	// At is the time of the last probe or page.
 	At           time.Time     `json:"at"`
 	Healthy      bool          `json:"healthy,omitzero"`
 	Latency      time.Duration `json:"latency,omitzero"`
@@ -49,8 +46,7 @@ type Verdicts struct {
 	allowed  int           // fresh probes in all rounds so far
 	started  int
 	running  map[string]bool // the fresh probes without a result
-	retried  int
-	passed   bool // a probe of this run
+	passed   bool            // a probe of this run
 }
 
 // NewVerdicts returns verdicts that wait for Restore.
@@ -82,9 +78,7 @@ func (v *Verdicts) Restore(earlier map[string]Verdict) {
 		close(v.restored)
 	}
 	v.earlier = map[string]Verdict{}
-	if slices.ContainsFunc(slices.Collect(maps.Values(earlier)), isTrusted) { // an outage says nothing about single proxies
-		v.earlier = earlier
-	}
+	maps.Copy(v.earlier, earlier)
 	v.allowed = 0
 	v.beginRound(firstRound)
 }
@@ -100,7 +94,7 @@ func (v *Verdicts) wake() {
 	v.changed = make(chan struct{})
 }
 
-// Recall is called before a probe, and reports whether an earlier verdict takes its place. That happens once for a proxy at most. It waits
+// Recall is called before a probe, and reports whether an earlier healthy verdict takes its place. That happens once for a proxy at most. It waits
 // for Restore and for two rounds of fresh probes.
 func (v *Verdicts) Recall(ctx context.Context, key string) (_ Verdict, ok bool) {
 	select {
@@ -110,14 +104,10 @@ func (v *Verdicts) Recall(ctx context.Context, key string) (_ Verdict, ok bool) 
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	earlier := v.earlier[key]
-	if _, probed := v.own[key]; probed || v.asked[key] || !earlier.IsCurrent() {
+	if _, probed := v.own[key]; probed || v.asked[key] || !isTrusted(earlier) {
 		return Verdict{}, false
 	}
 	v.asked[key] = true
-	if !earlier.Healthy {
-		v.retried++
-		return earlier, v.retried > maxRetried
-	}
 	return earlier, v.awaitFreshProbe(ctx, key)
 }
 
@@ -171,7 +161,7 @@ func (v *Verdicts) slowestRunning() (latency time.Duration) {
 func (v *Verdicts) Probed(key string, verdict Verdict) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.note(key, verdict)
+	v.own[key] = verdict
 	delete(v.running, key)
 	if !v.passed {
 		v.passed = verdict.Healthy
@@ -183,7 +173,7 @@ func (v *Verdicts) Probed(key string, verdict Verdict) {
 func (v *Verdicts) Served(key string, verdict Verdict) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	v.note(key, verdict)
+	v.own[key] = verdict
 }
 
 // Canceled takes a probe that the end of the run has cut short. A short run never sees the timeout of a silent proxy.
@@ -191,7 +181,7 @@ func (v *Verdicts) Canceled(key string, took time.Duration) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if took >= minSilence+3*v.latest(key).Latency {
-		v.note(key, Verdict{At: time.Now()})
+		v.own[key] = Verdict{At: time.Now()}
 	}
 }
 
@@ -202,27 +192,11 @@ func (v *Verdicts) latest(key string) Verdict {
 	return v.earlier[key]
 }
 
-// note does not renew a failure, so that a run waits for a proxy that is only slow from time to time.
-func (v *Verdicts) note(key string, verdict Verdict) {
-	if last := v.latest(key); !verdict.Healthy && !last.Healthy && last.IsCurrent() {
-		verdict = last
-	}
-	v.own[key] = verdict
-}
-
 // Forget drops the verdict of a proxy that has left the lists.
 func (v *Verdicts) Forget(key string) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	delete(v.own, key)
-}
-
-// IsFailing reports whether an earlier run has waited for a proxy in vain, while others worked.
-func (v *Verdicts) IsFailing(key string) bool {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	earlier := v.earlier[key]
-	return !earlier.Healthy && earlier.IsCurrent()
 }
 
 // Own returns the verdicts of this run.

@@ -33,7 +33,6 @@ type Census struct {
 
 	growing bool // a pool is about to add its first members
 	failed  int
-	futile  int // of the pending ones
 	reasons causes.Tally
 	sources []string // the problems of lists
 }

@@ -19,8 +19,6 @@ type Fleet struct {
 	Sources  []proxy.Key
 	Statuses func() map[proxy.Key]listsource.Status
 	Pools    func(context.Context) ([]*pool.Pool, error)
-	// Failing reports whether an earlier run has waited in vain for the proxy with a key. It may be nil.
-	Failing func(key string) bool
 }
 
 // Census counts the proxies.
@@ -44,19 +42,7 @@ func (f Fleet) Census(ctx context.Context) (Census, error) {
 			census.add(p, "byte_limit: "+reason, true)
 		} else {
 			census.AddProxy(p, f.Started)
-			if f.isFutile(p) {
-				census.futile++
-			}
 		}
 	}
 	return census, err
-}
-
-// isFutile reports whether a proxy is pending, and not worth waiting for.
-func (f Fleet) isFutile(p *proxy.Proxy) bool {
-	if f.Failing == nil || p.Status.Phase == proxy.Ready {
-		return false
-	}
-	_, final := problem(p, f.Started)
-	return !final && f.Failing(p.Key.String())
 }

@@ -76,7 +76,7 @@ func (c Census) suffices(sinceHealthy, waited time.Duration) bool {
 	switch {
 	case c.Healthy == 0:
 		return c.Total == 0 && c.Pools && !c.growing && waited >= longGrace // a pool of size 0 grows with the first request
-	case c.pending() <= c.futile:
+	case c.pending() == 0:
 		return !c.Reading || sinceHealthy >= longGrace
 	case c.Healthy >= c.pending():
 		return sinceHealthy >= shortGrace
