@@ -14,7 +14,7 @@ func (e *Engine) recall(ctx context.Context, p *probe) bool {
 	if runs == nil {
 		return false
 	}
-	v, ok := runs.Recall(ctx, p.target.Key)
+	v, ok := runs.Recall(ctx, p.target.Key, p.target.Fallback)
 	now := time.Now()
 	if !ok {
 		p.started = now

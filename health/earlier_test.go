@@ -108,3 +108,25 @@ func TestPageRenewsVerdictForLaterRuns(t *testing.T) {
 		}
 	})
 }
+
+func TestFallbackProbeDoesNotVouchForRegularProxies(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e, err := health.New(health.Config{Prober: health.ProberFunc(func(_ context.Context, target health.Target) health.Result {
+			if target.Key == "fallback" {
+				return health.Result{OK: true}
+			}
+			return health.Result{Party: health.PartyDial}
+		})})
+		testenv.Check(t, err)
+		verdicts, healthy := carryover.NewVerdicts(), carryover.Verdict{Healthy: true, At: time.Now()}
+		verdicts.Restore(map[string]carryover.Verdict{"fallback": healthy, "regular": healthy})
+		go func() { _ = e.Run(carryover.NewContext(t.Context(), verdicts)) }()
+		for _, key := range []string{"fallback", "regular"} {
+			testenv.Check(t, e.Set(health.Target{Key: key, Host: "proxy.test", Port: 1, Sparing: true, Fallback: key == "fallback"}))
+			<-time.After(time.Second)
+		}
+		if s, _ := e.Snapshot("regular", ""); s.Verdict == health.Healthy {
+			t.Error("the dead regular proxy is healthy")
+		}
+	})
+}

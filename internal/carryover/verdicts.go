@@ -37,13 +37,19 @@ func isTrusted(v Verdict) bool { return v.Healthy && v.IsCurrent() }
 type Verdicts struct {
 	restored chan struct{} // closed by Restore
 
-	mu       sync.Mutex
-	earlier  map[string]Verdict // nil until Restore
-	own      map[string]Verdict
-	asked    map[string]bool
-	changed  chan struct{} // closed and replaced at each change that Recall may wait for
-	deadline time.Time     // of the round
-	allowed  int           // fresh probes in all rounds so far
+	mu      sync.Mutex
+	earlier map[string]Verdict // nil until Restore
+	own     map[string]Verdict
+	asked   map[string]*rounds
+	changed chan struct{} // closed and replaced at each change that Recall may wait for
+	// Fallback proxies are there for an outage of the regular ones, so their probes say nothing about those.
+	regular, fallback rounds
+}
+
+// rounds are the fresh probes of either the regular or the fallback proxies.
+type rounds struct {
+	deadline time.Time // of the round
+	allowed  int       // fresh probes in all rounds so far
 	started  int
 	running  map[string]bool // the fresh probes without a result
 	passed   bool            // a probe of this run
@@ -52,9 +58,12 @@ type Verdicts struct {
 // NewVerdicts returns verdicts that wait for Restore.
 func NewVerdicts() *Verdicts {
 	return &Verdicts{
-		restored: make(chan struct{}), own: map[string]Verdict{}, asked: map[string]bool{}, running: map[string]bool{}, changed: make(chan struct{}),
+		restored: make(chan struct{}), own: map[string]Verdict{}, asked: map[string]*rounds{}, changed: make(chan struct{}),
+		regular: newRounds(), fallback: newRounds(),
 	}
 }
+
+func newRounds() rounds { return rounds{allowed: firstRound, running: map[string]bool{}} }
 
 type contextKey struct{}
 
@@ -79,13 +88,11 @@ func (v *Verdicts) Restore(earlier map[string]Verdict) {
 	}
 	v.earlier = map[string]Verdict{}
 	maps.Copy(v.earlier, earlier)
-	v.allowed = 0
-	v.beginRound(firstRound)
 }
 
-func (v *Verdicts) beginRound(probes int) {
-	v.allowed += probes
-	v.deadline = time.Time{}
+func (v *Verdicts) beginRound(r *rounds, probes int) {
+	r.allowed += probes
+	r.deadline = time.Time{}
 	v.wake()
 }
 
@@ -96,49 +103,53 @@ func (v *Verdicts) wake() {
 
 // Recall is called before a probe, and reports whether an earlier healthy verdict takes its place. That happens once for a proxy at most. It waits
 // for Restore and for two rounds of fresh probes.
-func (v *Verdicts) Recall(ctx context.Context, key string) (_ Verdict, ok bool) {
+func (v *Verdicts) Recall(ctx context.Context, key string, fallback bool) (_ Verdict, ok bool) {
 	select {
 	case <-v.restored:
 	case <-ctx.Done():
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	earlier := v.earlier[key]
-	if _, probed := v.own[key]; probed || v.asked[key] || !isTrusted(earlier) {
+	if v.asked[key] != nil {
 		return Verdict{}, false
 	}
-	v.asked[key] = true
-	return earlier, v.awaitFreshProbe(ctx, key)
+	r := &v.regular
+	if fallback {
+		r = &v.fallback
+	}
+	v.asked[key] = r
+	earlier := v.earlier[key]
+	return earlier, isTrusted(earlier) && v.awaitFreshProbe(ctx, r, key)
 }
 
 // awaitFreshProbe reports whether a probe has passed. If not, the proxy is one of a round, or both rounds have failed.
-func (v *Verdicts) awaitFreshProbe(ctx context.Context, key string) bool {
-	for !v.passed && ctx.Err() == nil {
+func (v *Verdicts) awaitFreshProbe(ctx context.Context, r *rounds, key string) bool {
+	for !r.passed && ctx.Err() == nil {
 		switch {
-		case v.started < v.allowed:
-			v.started++
-			v.running[key] = true
+		case r.started < r.allowed:
+			r.started++
+			r.running[key] = true
 			return false
-		case len(v.running) > 0 && !v.isLate():
-			v.wait(ctx)
-		case v.allowed == firstRound:
-			v.beginRound(secondRound)
+		case len(r.running) > 0 && !r.isLate():
+			v.wait(ctx, r)
+		case r.allowed == firstRound:
+			v.beginRound(r, secondRound)
 		default:
 			return false
 		}
 	}
-	return v.passed
+	return r.passed
 }
 
-func (v *Verdicts) isLate() bool { return !v.deadline.IsZero() && !time.Now().Before(v.deadline) }
+func (r *rounds) isLate() bool { return !r.deadline.IsZero() && !time.Now().Before(r.deadline) }
 
 // wait releases the lock until a change or the deadline, which the first waiter sets.
-func (v *Verdicts) wait(ctx context.Context) {
-	if v.deadline.IsZero() {
-		v.deadline = time.Now().Add(patience + v.slowestRunning())
+func (v *Verdicts) wait(ctx context.Context, r *rounds) {
+	if r.deadline.IsZero() {
+		r.deadline = time.Now().Add(patience + v.slowestRunning(r))
 	}
 	changed := v.changed
-	late := time.NewTimer(time.Until(v.deadline))
+	late := time.NewTimer(time.Until(r.deadline))
 	defer late.Stop()
 	v.mu.Unlock()
 	defer v.mu.Lock()
@@ -150,8 +161,8 @@ func (v *Verdicts) wait(ctx context.Context) {
 }
 
 // slowestRunning keeps a list of slow proxies from passing for a dead one.
-func (v *Verdicts) slowestRunning() (latency time.Duration) {
-	for key := range v.running {
+func (v *Verdicts) slowestRunning(r *rounds) (latency time.Duration) {
+	for key := range r.running {
 		latency = max(latency, v.earlier[key].Latency)
 	}
 	return min(latency, 5*patience)
@@ -162,9 +173,9 @@ func (v *Verdicts) Probed(key string, verdict Verdict) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.own[key] = verdict
-	delete(v.running, key)
-	if !v.passed {
-		v.passed = verdict.Healthy
+	if r := v.asked[key]; r != nil && !r.passed {
+		delete(r.running, key)
+		r.passed = verdict.Healthy
 		v.wake()
 	}
 }

@@ -27,6 +27,7 @@ func startRun(t *testing.T, path, name string) *Runs {
 	r := NewRuns(path)
 	sites, err := r.Restore(t.Context(), records, nil)
 	testenv.Check(t, err)
+	r.Verdicts.Recall(t.Context(), "default/"+name, false)
 	r.Verdicts.Probed("default/"+name, carryover.Verdict{At: time.Now(), Healthy: true})
 	sites.Fetched("shop", "default/"+name, false)
 	return r
@@ -38,7 +39,7 @@ func TestParallelRunsMergeWithoutDigestsOfPasswords(t *testing.T) {
 	testenv.Check(t, a.save())
 	testenv.Check(t, b.save())
 	next := startRun(t, path, "by-password-b")
-	if _, ok := next.Verdicts.Recall(t.Context(), "default/by-password-a"); !ok || len(next.sites.Uses()) != 2 {
+	if _, ok := next.Verdicts.Recall(t.Context(), "default/by-password-a", false); !ok || len(next.sites.Uses()) != 2 {
 		t.Errorf("the next run has the verdict: %v, and the uses %v", ok, next.sites.Uses())
 	}
 	if text, err := os.ReadFile(next.path); err != nil || strings.Contains(string(text), "by-password") {
