@@ -325,7 +325,7 @@ func (m *Memory) grant(proxies []*member, r *request, now time.Time) acquireResu
 	for _, p := range proxies {
 		leases = append(leases, m.open(p, r, now))
 		m.observer.granted(r.key, p.candidate)
-		m.earlier.granted(p, r)
+		m.earlier.granted(p, r, now)
 	}
 	m.scratch = leases
 	if gated {

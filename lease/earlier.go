@@ -12,6 +12,8 @@ import (
 const (
 	// Advice holds for the first grants of a target. A longer run learns more by itself, and needs all its addresses.
 	advisedGrants, adviceTTL = 64, 10 * time.Minute
+	// grantsPerProxy ends it sooner if few proxies stand in for many, because a limit would ban those too.
+	grantsPerProxy = 4
 	// maxOccupied bounds the cost of a new session's grant.
 	maxOccupied = 4096
 	// provenAttempt is the Request.Attempt from which a request would rather not try an unknown address.
@@ -32,7 +34,7 @@ type earlierRuns struct {
 // advice is [carryover.Advice] with the names of all proxies at those addresses.
 type advice struct {
 	refused, last, recent, proven []string
-	grants                        int
+	left                          int // grants
 }
 
 // Resume implements [shared.RunStore].
@@ -41,7 +43,11 @@ func (m sharedStore) Resume(sites *carryover.Sites, began time.Time) {
 		e := &earlierRuns{began: began, advice: map[targetKey]*advice{}, members: m.members, index: m.index}
 		waits := map[string]time.Time{}
 		for target, a := range sites.Advice() {
-			e.advice[targetKey(target)] = &advice{refused: e.names(a.Refused...), last: e.names(a.Last...), recent: e.names(a.Recent...), proven: e.names(a.Proven...)}
+			last := e.names(a.Last...)
+			e.advice[targetKey(target)] = &advice{
+				refused: e.names(a.Refused...), last: last, recent: e.names(a.Recent...), proven: e.names(a.Proven...),
+				left: min(advisedGrants, grantsPerProxy*max(1, m.index.Healthy()-len(last))),
+			}
 			waits[target] = m.throttle.resume(targetKey(target), a, began, now)
 		}
 		for _, s := range m.sessions.byID {
@@ -86,12 +92,16 @@ func (e *earlierRuns) occupy(key string) {
 }
 
 // granted takes a grant. e may be nil.
-func (e *earlierRuns) granted(p *member, r *request) {
+func (e *earlierRuns) granted(p *member, r *request, now time.Time) {
 	if e == nil {
 		return
 	}
 	if a := e.advice[r.key.whole()]; a != nil {
-		a.grants++
+		if e.hasEnded(a, now) {
+			name := p.candidate.Endpoint.FullName()
+			a.last = slices.DeleteFunc(a.last, func(last string) bool { return last == name })
+		}
+		a.left--
 	}
 	if r.Session != "" {
 		e.occupy(p.candidate.Key)
@@ -100,7 +110,7 @@ func (e *earlierRuns) granted(p *member, r *request) {
 
 // choose returns the free proxy that a request should get, or nil for that of the policy. rotates reports whether that is the default one.
 func (e *earlierRuns) choose(r *request, q index.Query[*member], rotates bool, now time.Time) *index.Node[*member] {
-	a := e.adviceFor(r.key, now)
+	a := e.adviceFor(r, now)
 	if p := e.proven(r, a, q.Fallback, now); p != nil {
 		return p
 	}
@@ -117,12 +127,19 @@ func (e *earlierRuns) choose(r *request, q index.Query[*member], rotates bool, n
 	return e.firstExcept(q, now, a.last)
 }
 
-func (e *earlierRuns) adviceFor(target targetKey, now time.Time) advice {
-	a := e.advice[target.whole()]
-	if a == nil || a.grants >= advisedGrants || now.Sub(e.began) >= adviceTTL {
-		return advice{}
+func (e *earlierRuns) adviceFor(r *request, now time.Time) advice {
+	switch a := e.advice[r.key.whole()]; {
+	case a == nil:
+	case !e.hasEnded(a, now):
+		return *a
+	case r.Attempt > 0: // The avoided proxies are now all next in the rotation, until each has had its turn.
+		return advice{last: a.last}
 	}
-	return *a
+	return advice{}
+}
+
+func (e *earlierRuns) hasEnded(a *advice, now time.Time) bool {
+	return a.left <= 0 || now.Sub(e.began) >= adviceTTL
 }
 
 // proven saves the page in a long list with many bans, most of which no run has met yet. A session makes one more attempt first, because a

@@ -137,7 +137,7 @@ func TestLongRunUsesTheAddressesThatEarlierOnesWereRefused(t *testing.T) {
 		for range 100 {
 			order = append(order, l.take(lease.Request{}))
 		}
-		if slices.Index(order, 1) < 10 {
+		if slices.Index(order, 1) < 4 {
 			l.Errorf("the run takes %v", order)
 		}
 	})
@@ -198,4 +198,30 @@ func TestWaitOfARuleCarriesOver(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestLongRunDoesNotRetryOnOneRefusedAddressAfterAnother(t *testing.T) {
+	inRunLoop(t, 30, func(l *runLoop) {
+		l.sites.Fetched("shop", "29", false, "0", "1", "2", "3", "4")
+		l.next()
+		for page := range 100 {
+			if i := l.take(lease.Request{}); i < 5 && l.take(lease.Request{Exclude: []string{strconv.Itoa(i)}, Attempt: 1}) < 5 {
+				l.Fatalf("page %d is refused twice", page)
+			}
+		}
+	})
+}
+
+func TestRunDoesNotPileItsLoadOnTheAddressesThatWereNotRefused(t *testing.T) {
+	inRunLoop(t, 10, func(l *runLoop) {
+		l.fetch(20, func(i int) bool { return i < 8 })
+		l.next()
+		load := make([]int, l.proxies)
+		for range 60 {
+			load[l.take(lease.Request{})]++
+		}
+		if slices.Max(load) > 10 {
+			l.Errorf("the addresses get %v", load)
+		}
+	})
 }
