@@ -198,6 +198,7 @@ func (m *Memory) clearCooldowns(f CooldownFilter) int {
 		}
 		m.cooldowns.drop(c)
 	}
+	m.earlier.clearRefusals(f)
 	forgotten := m.throttle.forget(func(target targetKey) bool { return f.Key == "" && (f.Target == "" || f.Target == target.name()) })
 	if forgotten || unblocked {
 		m.throttle.adjust(now)

@@ -27,6 +27,7 @@ type earlierRuns struct {
 	advice   map[targetKey]*advice
 	occupied []string // the sorted names of the proxies at whose address a session is or was
 
+	sites   *carryover.Sites
 	members memberTable
 	index   *index.Index[*member]
 }
@@ -40,7 +41,7 @@ type advice struct {
 // Resume implements [shared.RunStore].
 func (m sharedStore) Resume(sites *carryover.Sites, began time.Time) {
 	m.locked(func(now time.Time) {
-		e := &earlierRuns{began: began, advice: map[targetKey]*advice{}, members: m.members, index: m.index}
+		e := &earlierRuns{began: began, advice: map[targetKey]*advice{}, sites: sites, members: m.members, index: m.index}
 		waits := map[string]time.Time{}
 		for target, a := range sites.Advice() {
 			last := e.names(a.Last...)
@@ -87,6 +88,22 @@ func (e *earlierRuns) occupy(key string) {
 	for _, name := range e.names(key) {
 		if at, found := slices.BinarySearch(e.occupied, name); !found {
 			e.occupied = slices.Insert(e.occupied, at, name)
+		}
+	}
+}
+
+// clearRefusals forgets the selected refusals, for later runs too. e may be nil.
+func (e *earlierRuns) clearRefusals(f CooldownFilter) {
+	if e == nil {
+		return
+	}
+	e.sites.Clear(f.Target, f.Key)
+	names := e.names(f.Key)
+	selected := func(name string) bool { return f.Key == "" || slices.Contains(names, name) }
+	for target, a := range e.advice {
+		if f.Target == "" || f.Target == target.name() {
+			a.refused = slices.DeleteFunc(a.refused, selected)
+			a.last = slices.DeleteFunc(a.last, selected)
 		}
 	}
 }

@@ -225,3 +225,26 @@ func TestRunDoesNotPileItsLoadOnTheAddressesThatWereNotRefused(t *testing.T) {
 		}
 	})
 }
+
+func TestClearingCooldownsForgetsTheRefusalsOfEarlierRuns(t *testing.T) {
+	for filter, want := range map[lease.CooldownFilter]int{{}: 3, {Target: "shop"}: 3, {Key: "1"}: 2, {Target: "other"}: 1} {
+		inRunLoop(t, 3, func(l *runLoop) {
+			l.sites.Fetched("shop", "0", false, "1", "2")
+			stored := l.sites.Uses()
+			l.next()
+			_, err := l.ClearCooldowns(l.Context(), filter)
+			testenv.Check(l, err)
+			for run := range 2 {
+				used := map[int]bool{}
+				for range 3 {
+					used[l.take(lease.Request{})] = true
+				}
+				if len(used) != want {
+					l.Errorf("after clearing %+v, run %d uses %v", filter, run, used)
+				}
+				l.sites = carryover.NewSites(carryover.Merge(stored, l.sites.Uses()))
+				l.next()
+			}
+		})
+	}
+}

@@ -40,6 +40,17 @@ func (s *Sites) Fetched(target, proxy string, asset bool, refused ...string) {
 	s.update(Pair{target, proxy}, func(u *Use, now time.Time) { u.serve(asset, now) })
 }
 
+// Clear forgets the refusals of a proxy at a target. An empty name selects all.
+func (s *Sites) Clear(target, proxy string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for p, u := range s.uses {
+		if u.Refusals > 0 && (target == "" || target == p.Target) && (proxy == "" || proxy == p.Proxy) {
+			s.uses[p] = Use{Pair: p, Sent: u.Sent, Answered: time.Now()} // the later answer wins a merge
+		}
+	}
+}
+
 func (s *Sites) update(p Pair, change func(*Use, time.Time)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
