@@ -33,6 +33,7 @@ func (e *Engine) recall(ctx context.Context, p *probe) bool {
 func (e *Engine) adopt(known *entry, v carryover.Verdict, now time.Time) {
 	known.last = newSample(Result{OK: true, Latency: v.Latency, At: v.At})
 	known.tally.pass(1)
+	known.tally.recalled = true
 	known.report = report{verdict: Healthy, sample: known.last, at: now}
 	if known.exit != nil {
 		known.exit = &exit{address: v.Exit, constant: v.ConstantExit}

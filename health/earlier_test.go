@@ -20,6 +20,7 @@ type laterRun struct {
 	*health.Engine
 	verdicts *carryover.Verdicts
 	probes   atomic.Int32
+	failNext atomic.Bool
 	stop     context.CancelFunc
 }
 
@@ -33,7 +34,7 @@ func startLaterRun(t *testing.T, age time.Duration, failing, silent int32) *late
 			<-ctx.Done()
 		}
 		<-time.After(time.Millisecond)
-		if n <= failing+silent {
+		if n <= failing+silent || r.failNext.Swap(false) {
 			return health.Result{Party: health.PartyDial}
 		}
 		return health.Result{OK: true}
@@ -127,6 +128,23 @@ func TestFallbackProbeDoesNotVouchForRegularProxies(t *testing.T) {
 		}
 		if s, _ := e.Snapshot("regular", ""); s.Verdict == health.Healthy {
 			t.Error("the dead regular proxy is healthy")
+		}
+	})
+}
+
+// A silent proxy would otherwise stay healthy for three timeouts.
+func TestOneFailureRefutesAnEarlierVerdict(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := startLaterRun(t, time.Minute, 0, 0)
+		key := "0"
+		if s, _ := r.Snapshot(key, ""); !s.Stale { // it has had the fresh probe
+			key = "1"
+		}
+		r.failNext.Store(true)
+		r.Confirm(key)
+		<-time.After(100 * time.Millisecond)
+		if s, _ := r.Snapshot(key, ""); s.Verdict != health.Unhealthy {
+			t.Errorf("the proxy is %v", s.Verdict)
 		}
 	})
 }

@@ -35,11 +35,13 @@ type tally struct {
 	window         window
 	unstable       bool
 	refused        bool // the last failure was an unexpected status
+	recalled       bool // only an earlier run has found it healthy, which one failure refutes
 }
 
 // pass counts a success.
 func (t *tally) pass(threshold int) {
 	t.passed, t.failed = t.passed+1, 0
+	t.recalled = false
 	t.window <<= 1
 	if recent := t.window.last(stableWindow); t.unstable && recent.failures() <= stableFailures {
 		// Older failures are dropped, or a single new one would make the proxy unstable again.
@@ -60,7 +62,7 @@ func (t *tally) fail(threshold int, party Party) {
 	if n := t.window.last(unstableWindow).failures(); n >= unstableFailures && n > t.failed {
 		t.verdict, t.unstable = Unhealthy, true
 	}
-	if t.failed >= threshold {
+	if t.failed >= threshold || t.recalled {
 		t.verdict = Unhealthy
 	}
 }

@@ -157,6 +157,9 @@ func (m *Memory) tryGrant(r *request, probe probeWait, now time.Time) (acquireRe
 	if refusal != nil {
 		return acquireResult{}, refusal
 	}
+	if i := slices.IndexFunc(proxies, m.earlier.hasLost); i >= 0 {
+		m.stale.extend(proxies[i], probe, now)
+	}
 	probe = m.stale.waitFor(proxies, probe, now)
 	if probe.check != nil && !m.stale.letsPass(r, probe) {
 		return acquireResult{probe: probe}, nil

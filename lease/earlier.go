@@ -193,8 +193,8 @@ func (e *earlierRuns) firstExcept(q index.Query[*member], now time.Time, lists .
 	return &free[0].node
 }
 
-// hasLost reports whether only an earlier run has found a proxy healthy, and its probe is late. A session then leaves it, as it would if this run
-// had probed all proxies. e may be nil.
+// hasLost reports whether only an earlier run has found a proxy healthy, and its probe is late. A session then leaves it, and a request without
+// another waits for its verdict, as they would if this run had probed all proxies. e may be nil.
 func (e *earlierRuns) hasLost(p *member) bool {
 	return e != nil && p.hasLateProbe() && p.candidate.Probed.Before(e.began)
 }

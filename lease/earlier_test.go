@@ -172,6 +172,23 @@ func TestSessionLeavesAProxyThatIsSilentSinceAnEarlierRun(t *testing.T) {
 	})
 }
 
+func TestRequestWaitsForTheVerdictOfItsOnlyProxy(t *testing.T) {
+	inRunLoop(t, 0, func(l *runLoop) {
+		l.config.Confirm = func(string) {}
+		l.next()
+		recalled, fallback := loopProxy(0), loopProxy(1)
+		recalled.Stale, recalled.Probed = true, time.Now().Add(-time.Minute)
+		fallback.Fallback = true
+		l.Set(recalled)
+		l.Set(fallback)
+		recalled.Stale, recalled.Healthy = false, false
+		time.AfterFunc(10*time.Second, func() { l.Set(recalled) })
+		if l.take(lease.Request{Wait: time.Minute}) == 0 {
+			l.Error("the request gets the silent proxy")
+		}
+	})
+}
+
 func TestWaitOfARuleCarriesOver(t *testing.T) {
 	const s = time.Second
 	for name, c := range map[string]struct {

@@ -27,6 +27,8 @@ const (
 	minProbeWait, maxProbeWait = time.Second, 3 * time.Second
 	// staleWait is how long requests wait for the probes of all stale proxies.
 	staleWait = 2 * time.Second
+	// maxExtendedWait outlasts the default timeout of a probe.
+	maxExtendedWait = 15 * time.Second
 	// One proxy is probed ahead of its turn for each requestsPerAhead recent requests, so that a steady crawl does not wait.
 	requestsPerAhead, maxAhead = 3, 16
 )
@@ -133,6 +135,13 @@ func (t *staleTable) waitFor(proxies []*member, w probeWait, now time.Time) prob
 		t.checkAll(fallback) // One proxy after another is dead; this ends w.check, so the request may choose a fresh one.
 	}
 	return w
+}
+
+// extend lets a request go on waiting for a probe that is late.
+func (t *staleTable) extend(p *member, w probeWait, now time.Time) {
+	if w.check == nil || now.Sub(w.since) < maxExtendedWait {
+		t.begin([]*member{p}, staleWait).all = true
+	}
 }
 
 // letsPass reports whether a request need not wait for a check. After a late probe many proxies may be dead, so all requests wait.
