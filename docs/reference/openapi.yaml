@@ -800,7 +800,7 @@ components:
       required: [certificate]
       properties:
         certificate:
-          description: in PEM form.
+          description: in PEM form. A renewed CA follows the current one.
           type: string
     Cleared:
       description: the answer to a deletion of cooldowns.
@@ -953,19 +953,19 @@ components:
           type: integer
           format: int64
     Decision:
-      description: a change in how the fleet treats a target, such as a pause or a slowdown. Its texts are for people, and may change.
+      description: something that the fleet has done to the requests for a target, such as a pause or a slowdown. One that was repeated appears once. Its texts are for people, and may change.
       type: object
       required: [at, change, reason]
       properties:
         at:
-          description: when it was made.
+          description: when it was last made.
           type: string
           format: date-time
         change:
-          description: '`change` names the new state, and `reason` has the evidence.'
+          description: '`change` names the action, and `reason` has the evidence.'
           type: string
         reason:
-          description: '`change` names the new state, and `reason` has the evidence.'
+          description: '`change` names the action, and `reason` has the evidence.'
           type: string
     Diagnosis:
       description: how the crawl of one target has gone in the last minute, and what to do about it.
@@ -1619,7 +1619,7 @@ components:
           description: '`credentials` reports whether the request had a cookie or a key, and `session` whether it had a session.'
           type: boolean
         host:
-          description: set for the errors and refusals of a host that has served no page under inspection, and for its first page. Assets and robots.txt are no pages.
+          description: set for the errors and refusals of a host that has served no page under inspection, and for its first page. robots.txt is no page, and an asset counts only for other assets.
           type: string
         inspected:
           description: whether the site has seen the TLS handshake of a gateway in place of the client's.
@@ -2412,6 +2412,9 @@ components:
         maxPerProxy:
           description: '`intervalSeconds`, `rate` and `maxPerProxy` are its limits.'
           type: integer
+        pace:
+          description: auto, fixed or none, if the rule sets it.
+          type: string
         rate:
           description: '`intervalSeconds`, `rate` and `maxPerProxy` are its limits.'
           type: number
