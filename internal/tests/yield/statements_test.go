@@ -41,7 +41,7 @@ var (
 	}
 	suspicion = regexp.MustCompile(`\b(may|seems?|seemed|appears|suspected|suggests|whether|in doubt|advertises)\b`)
 	partOf    = regexp.MustCompile(`(\d+) of (?:the last )?(\d+)`)
-	gotStatus = regexp.MustCompile(`\b(?:got|get|gets|status) ([45]\d\d)\b( or|, \d)?`)
+	gotStatus = regexp.MustCompile(`\b(?:got|get|gets|status) ([45]\d\d)\b( or|, \d| pages)?`)
 )
 
 // statements audits what the fleet tells its user during one crawl, against the [truth]. A claim that is not true is false if it is stated as a fact,
