@@ -124,14 +124,17 @@ func (r Recorder) ChangeAddress(proxy, from, to string, why Reason) {
 }
 
 // Act records an action for the subject.
-func (r Recorder) Act(action Action, why Reason) { r.act(nil, action, why) }
+func (r Recorder) Act(action Action, why Reason) { r.ActOn("", action, why) }
 
 // ActOn is like Act, for one address.
-func (r Recorder) ActOn(proxy string, action Action, why Reason) { r.act([]string{proxy}, action, why) }
-
-func (r Recorder) act(proxies []string, action Action, why Reason) {
-	if r.Log != nil {
-		now := time.Now()
-		r.Log.actions.add(Record{Time: now, Subject: r.Subject, Action: action, Reason: why, Count: 1, Since: now, Addresses: proxies})
+func (r Recorder) ActOn(proxy string, action Action, why Reason) {
+	if r.Log == nil {
+		return
 	}
+	now := time.Now()
+	record := Record{Time: now, Subject: r.Subject, Action: action, Reason: why, Count: 1, Since: now, Address: proxy, To: string(action)}
+	if proxy != "" {
+		record.Addresses = []string{proxy}
+	}
+	r.Log.actions.add(record)
 }

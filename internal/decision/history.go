@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// A history keeps maxOfTarget records of one target, and maxRecords of all together. One takes about 400 bytes.
+	// A history keeps maxOfTarget records of one target, and maxRecords of all together. One takes about 500 bytes.
 	maxOfTarget, maxRecords = 20, min(4096, tables.MaxEntries)
 	// repeatTime is how soon an action must be repeated to share a record.
 	repeatTime = 15 * time.Minute
