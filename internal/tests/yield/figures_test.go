@@ -22,7 +22,8 @@ var (
 // namedCrawls returns the crawls that have a goal, which are compared with the last release.
 func namedCrawls() []named {
 	return slices.Concat(messyCrawls(), usualSites(), fail2banFleets(), limiters(), recoveries(), stalls(), lookAlikes(), banCrawls(), longCrawls(),
-		kindsOfCrawlers(), crowds(), strictLimits(), bursts(), restartCrawls(), gatewayCrawls(), bothSides(), busyMirrors(), chanceCrawls(), slowLimits(), waysIn())
+		kindsOfCrawlers(), crowds(), strictLimits(), bursts(), restartCrawls(), gatewayCrawls(), bothSides(), busyMirrors(), chanceCrawls(), slowLimits(), waysIn(),
+		bannedSessions())
 }
 
 func crawlNamed(t *testing.T, name string) named { return crawlNamedIn(t, namedCrawls(), name) }

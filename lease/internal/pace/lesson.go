@@ -46,6 +46,23 @@ func (s *site) teach(a *address, l learner, v Attempt, why decision.Reason) {
 	s.setScout(nil, decision.Because("another address was refused"))
 }
 
+// isOutlasted reports whether the refusal of a sticky session says nothing about the other addresses: one of those has gone on at the same speed,
+// for more pages than that limit would allow in two windows. A session is never a scout, so no later test would undo a needless slowdown.
+//
+// TestBannedSessionsSlowNoOthers of internal/tests/yield fails without this.
+func (s *site) isOutlasted(a *address, v Attempt) bool {
+	if !v.Session || !a.served || a.blocks > 1 {
+		return false
+	}
+	for _, other := range s.addresses {
+		wentOn := other.blocks == 0 && other.sent.After(v.Sent) && other.gap <= scale(a.gap, minSlowdown)
+		if wentOn && other.cycle.pages > 2*(a.cycle.pages+1) {
+			return true
+		}
+	}
+	return false
+}
+
 // settle makes the lesson final.
 func (s *site) settle(now time.Time) {
 	l := &s.lesson
