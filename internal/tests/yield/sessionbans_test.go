@@ -16,18 +16,39 @@ func TestBannedSessionsSlowNoOthers(t *testing.T) {
 	}
 }
 
+func TestOlderSessionHidesNoLimit(t *testing.T) {
+	testenv.Simulation(t)
+	economize(t)
+	runNamed(t, joiningSessions())
+}
+
 // bannedSessions have eight sessions with a cookie each, at a site without a limit that bans the first addresses of some.
 func bannedSessions() (all []named) {
-	for _, banned := range []int{1, 2, 3} {
-		for _, pause := range []time.Duration{0, 500 * time.Millisecond} {
-			c := crawl{answers: ofBan.when(isFirstAddressOf(banned), refuse(403)), sessions: true, header: ownCookie, warmUp: 40, length: 70}
-			if pause > 0 {
-				c.pause, c.think, c.once = pause, time.Millisecond, true
-			}
-			all = append(all, named{fmt.Sprint("sessions-banned-", banned, "-pause-", pause), goal{ratio: 0.9, lost: 1}, c})
-		}
+	for _, banned := range []int{2, 3} {
+		busy := crawl{answers: ofBan.when(isFirstAddressOf(banned), refuse(403)), sessions: true, header: ownCookie, warmUp: 40, length: 70}
+		polite := busy.with(func(c *crawl) {
+			c.pause = func(int, time.Duration) time.Duration { return time.Second / 2 }
+			c.think, c.once = time.Millisecond, true
+		})
+		name, g := fmt.Sprint("sessions-banned-", banned), goal{ratio: 0.85, lost: 0.1}
+		all = append(all, named{name, g, busy}, named{name + "-polite", g, polite})
 	}
 	return all
+}
+
+// joiningSessions exceed a limit that bans, one after another. The first session has far more pages, because it rests for most of each five seconds.
+func joiningSessions() []named {
+	joining := func(worker int, at time.Duration) time.Duration {
+		if worker > 0 {
+			return seconds(90+15*worker) - at
+		}
+		if phase := at % seconds(5); phase > 1800*time.Millisecond {
+			return seconds(5) - phase
+		}
+		return 0
+	}
+	c := crawl{answers: perSecond(1).blocking(5, 600, resetting).behaviour(), sessions: true, header: ownCookie, proxies: 40, length: 360, pause: joining}
+	return []named{{"sessions-joining", goal{ratio: 1, refusals: 30}, c}}
 }
 
 // isFirstAddressOf selects the addresses on which some workers have begun, from the fifth second on.

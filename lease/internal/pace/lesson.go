@@ -47,16 +47,18 @@ func (s *site) teach(a *address, l learner, v Attempt, why decision.Reason) {
 }
 
 // isOutlasted reports whether the refusal of a sticky session says nothing about the other addresses: one of those has gone on at the same speed,
-// for more pages than that limit would allow in two windows. A session is never a scout, so no later test would undo a needless slowdown.
+// for more pages than that limit would allow in two windows. A session is never a scout, so no later test would undo a needless slowdown. A much
+// older session does not count, because its pages may come from a slower crawl, or from before the limit.
 //
-// TestBannedSessionsSlowNoOthers of internal/tests/yield fails without this.
+// TestBannedSessionsSlowNoOthers and TestOlderSessionHidesNoLimit of internal/tests/yield have both cases.
 func (s *site) isOutlasted(a *address, v Attempt) bool {
 	if !v.Session || !a.served || a.blocks > 1 {
 		return false
 	}
 	for _, other := range s.addresses {
 		wentOn := other.blocks == 0 && other.sent.After(v.Sent) && other.gap <= scale(a.gap, minSlowdown)
-		if wentOn && other.cycle.pages > 2*(a.cycle.pages+1) {
+		older := other.cycle.pagesBefore(a.cycle.began) > a.cycle.pages
+		if wentOn && !older && other.cycle.pages > 2*(a.cycle.pages+1) {
 			return true
 		}
 	}
