@@ -37,15 +37,30 @@ func (s *standalone) runService(ctx context.Context) error {
 	defer stop()
 	list := sync.OnceFunc(func() {
 		defer stop()
-		go s.service.Pause() // nothing is created meanwhile; a stuck call must not delay the shutdown
-		call, cancel := context.WithTimeout(running, min(lastListTimeout, s.options.shutdownTimeout/6))
+		timeout := min(lastListTimeout, s.options.shutdownTimeout/6)
+		call, cancel := context.WithTimeout(running, timeout)
 		defer cancel()
+		s.pauseService(timeout / 5)
 		instances, err := s.service.UnmanagedInstances(call)
 		s.lastList.Store(&lastList{instances, err})
 	})
 	defer list() // if the service has failed
 	defer context.AfterFunc(ctx, list)()
 	return s.service.Run(running)
+}
+
+// pauseService stops the creation of instances. It waits for the calls that this cancels, because they may close a connection that
+// the next call would use. The timeout keeps a stuck one from delaying the shutdown.
+func (s *standalone) pauseService(timeout time.Duration) {
+	paused := make(chan struct{})
+	go func() {
+		s.service.Pause()
+		close(paused)
+	}()
+	select {
+	case <-paused:
+	case <-time.After(timeout):
+	}
 }
 
 // remaining counts the instances that outlive a standalone server.
