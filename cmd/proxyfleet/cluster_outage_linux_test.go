@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	apitypes "k8s.io/apimachinery/pkg/types"
@@ -330,10 +331,7 @@ func (m *clusterWorld) crowd() {
 	})
 	m.t.Logf("%d proxies that exist and %d that are made, declared and probed in %v: %v", externals, managed, time.Since(begun).Round(time.Second), m.requests(begun))
 	begun = time.Now()
-	err := m.at("proxies").DeleteCollection(m.t.Context(), metav1.DeleteOptions{}, metav1.ListOptions{LabelSelector: "crowd"})
-	if err != nil {
-		m.t.Fatal(err)
-	}
+	m.deleteCrowd(patience)
 	for _, r := range []*replica{leader, follower} {
 		poll.Within(m.t, patience, func() string {
 			if left := len(m.crowdOf(r)); left > 0 {
@@ -370,6 +368,21 @@ func (m *clusterWorld) declareMany(count int, document func(n int) string) {
 		})
 	}
 	all.Wait()
+}
+
+// deleteCrowd deletes what declareMany has applied. The API server ends a request after a minute, so a slow machine needs several.
+func (m *clusterWorld) deleteCrowd(patience time.Duration) {
+	m.t.Helper()
+	poll.Within(m.t, patience, func() string {
+		err := m.at("proxies").DeleteCollection(m.t.Context(), metav1.DeleteOptions{}, metav1.ListOptions{LabelSelector: "crowd"})
+		if apierrors.IsTimeout(err) {
+			return err.Error()
+		}
+		if err != nil {
+			m.t.Fatal(err)
+		}
+		return ""
+	})
 }
 
 // crowdOf returns the many proxies that a replica knows.
