@@ -14,7 +14,7 @@ const (
 	smallHeap      = 32 << 20  // bytes to which the heap may always grow
 	minHeap        = 4 << 20   // the same in Go, which scales it by GOGC
 	largeHeap      = 264 << 20 // bytes beyond which the heap grows only by leastGCPercent
-	leastGCPercent = 10        // with more, a server whose tables are all full can exceed the 512 MiB of the manifests
+	leastGCPercent = 15
 )
 
 // limitHeapGrowth adjusts Go's garbage collector to the live data until ctx ends, unless the environment configures it.
