@@ -47,7 +47,7 @@ func (s *site) teach(a *address, l learner, v Attempt, why decision.Reason) {
 }
 
 // isOutlasted reports whether the refusal of a sticky session says nothing about the other addresses: one of those has gone on at the same speed,
-// for more pages than that limit would allow in two windows. A session is never a scout, so no later test would undo a needless slowdown. A much
+// for more pages than that limit would allow in two windows. No session tests a pace as a scout, so a needless slowdown would last. A much
 // older session does not count, because its pages may come from a slower crawl, or from before the limit.
 //
 // TestBannedSessionsSlowNoOthers and TestOlderSessionHidesNoLimit of internal/tests/yield have both cases.
