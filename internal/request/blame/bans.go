@@ -38,7 +38,7 @@ const (
 type bans struct {
 	verdict banVerdict
 	shown   bool // see set
-	log     *decision.Recorder
+	log     decision.Recorder
 
 	selective          bool // the site has served one address after it has refused unproven ones
 	reported, returned int  // the addresses with a confirmed refusal, and those that were served again

@@ -114,7 +114,7 @@ func (v *Visit) useSite(part string, now time.Time) *site {
 	}
 	s = v.h.targets.addSite(v.target, part, now)
 	s.log = decision.Recorder{Log: v.h.config.Decisions, Subject: decision.Subject{Target: v.targetName, Part: part}}
-	s.bans.log = &s.log
+	s.bans.log = s.log
 	if text := v.h.config.Store.LoadReach(v.targetName, part); text != "" {
 		s.decodeReach(text)
 		v.target.decodeQuota(text)

@@ -30,7 +30,7 @@ type site struct {
 	badURLs    bool // a refusal is blamed on its URL, and no page has shown that to be wrong
 
 	slowdown         slowdown
-	bans             bans
+	bans             *bans // allocated apart, because its addresses point to it and outlive the site
 	steering         steering
 	belief           belief
 	chance           chance

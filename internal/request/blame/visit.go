@@ -67,7 +67,7 @@ type Visit struct {
 
 func (v *Visit) address(proxy string, now time.Time) *address {
 	a := fetch(&v.h.addresses, proxyKey{proxy, v.site.id}, now)
-	a.proxy, a.bans = proxy, &v.site.bans
+	a.proxy, a.bans = proxy, v.site.bans
 	return a
 }
 

@@ -1,12 +1,14 @@
 package blame
 
 import (
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+	"weak"
 
 	"github.com/proxyfleet/fleet/internal/request/classify"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
@@ -196,6 +198,24 @@ func TestLastStart(t *testing.T) {
 }
 
 func (r *recent[K, V]) len() int { return len(r.newer) + len(r.older) }
+
+// The history keeps eight times as many addresses and callers as sites, so these must not keep an evicted site in memory.
+func TestEvictedSiteIsFreed(t *testing.T) {
+	inCrawl(t, func(t *testing.T, c *crawl) {
+		v := c.h.Visit(Place{Target: "first"}, Caller{})
+		v.Weigh(c.begin(v, "a200"))
+		v.Weigh(c.begin(v, "a429/1m"))
+		first := weak.Make(v.site)
+		for i := range maxSites {
+			c.h.Page(strconv.Itoa(i), "")
+		}
+		runtime.GC()
+		if first.Value() != nil {
+			t.Error("the site is still in memory")
+		}
+		runtime.KeepAlive(c.h)
+	})
+}
 
 func TestVisitsAreBounded(t *testing.T) {
 	testenv.Simulation(t)
