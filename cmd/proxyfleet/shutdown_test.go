@@ -110,6 +110,7 @@ func TestTerminatedFleetStopsItsSweep(t *testing.T) {
 	o.count = 0
 	o.write()
 	s := o.start("--shutdown-timeout", "1h", "--provider-check-interval", "0")
+	<-asked // by the search for existing instances at the start
 	said := make(chan result, 1)
 	go func() { said <- s.cli("gc") }()
 	<-asked
