@@ -73,8 +73,9 @@ func TestProgram(t *testing.T) {
 		}
 	})
 	t.Run("gc", func(t *testing.T) {
+		mark := toy.History()[0].Labels["proxyfleet-hash"] // it names the owner, and an exclusive fleet deletes only its own
 		fetch(t, http.MethodPost, cloudURL+"/v1/zones/a/instances",
-			`{"name": "orphan", "labels": {"proxyfleet-fleet": "tutorial", "proxyfleet-uid": "lost", "proxyfleet-hash": "v1-x"}}`)
+			`{"name": "orphan", "labels": {"proxyfleet-fleet": "tutorial", "proxyfleet-uid": "lost", "proxyfleet-hash": "`+mark+`"}}`)
 		out := s.call(t, "gc")
 		for _, i := range toy.History() {
 			if deleted := !i.Stopping.IsZero(); deleted != (i.Name == "orphan") {
@@ -99,7 +100,7 @@ func TestFleetIDIsRequired(t *testing.T) {
 	documents, err := os.ReadFile("../../fleet.yaml")
 	check(t, err)
 	t.Chdir(t.TempDir())
-	writeFile(t, "fleet.yaml", bytes.ReplaceAll(documents, []byte("fleetID: tutorial\n"), nil))
+	writeFile(t, "fleet.yaml", bytes.ReplaceAll(documents, []byte("fleetID: tutorial"), nil))
 	if out, err := newProcess(t, "validate -f fleet.yaml").CombinedOutput(); err == nil || !bytes.Contains(out, []byte("fleetID")) {
 		t.Errorf("got %v: %s", err, out)
 	}
