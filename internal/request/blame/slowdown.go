@@ -13,7 +13,7 @@ import (
 //
 //	from            to              when
 //	noLimit         limitSuspected  a cluster of the whole site is confirmed, which slows the crawl
-//	noLimit         limitProven     that cluster has the site's first refusals, after many pages
+//	noLimit         limitProven     that cluster looks like the end of a large burst
 //	limitSuspected  limitProven     far fewer refusals have followed the last cluster
 //	any             noLimit         chance explains the refusals
 type limitState int
@@ -78,15 +78,22 @@ func (d *slowdown) begin(cluster []*refusal, t *tally, log decision.Recorder, ev
 	if len(cluster) > 0 && (d.unprovenFrom == 0 || t.served > d.confirmed) {
 		d.unprovenFrom = cluster[0].number[ofSite]
 	}
-	// A large burst hides how slow its limit is, so the first slowdown falls short. After so many pages, the further refusals are unlikely to be
-	// chance; if they are, the test for chance finds that. TestLargeBurstKeepsFewRefusals of internal/tests/yield fails without this.
-	if len(cluster) > 0 && d.firstRefusal > maxPages && cluster[0].number[ofSite] < d.firstRefusal+maxPages {
+	if len(cluster) > 0 && d.endsBurst(cluster[0], t) {
 		d.state = limitProven
 	}
 	d.state = max(d.state, limitSuspected)
 	d.confirmed = t.attempts
 	d.confirmedAt = time.Now()
 	d.atPace.Rearm()
+}
+
+// endsBurst reports whether the cluster that begins with a refusal looks like the end of a large burst: after many pages and no refusal, a rate
+// limiter refuses a third of the attempts or more. Such a burst hides how slow its limit is, so the first slowdown falls short, and the further
+// refusals must not count as chance. TestLargeBurstKeepsFewRefusals of internal/tests/yield fails without it.
+func (d *slowdown) endsBurst(r *refusal, t *tally) bool {
+	first := d.firstRefusal > maxPages && r.number[ofSite] < d.firstRefusal+maxPages
+	dense := 3*len(t.refusals) > t.attempts-d.firstRefusal
+	return first && dense && r.isThrottled()
 }
 
 // review compares the last confirmed cluster with the attempts since. Some sites refuse at random at any pace, so its refusals count as

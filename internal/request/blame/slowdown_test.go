@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/decision"
+	"github.com/proxyfleet/fleet/internal/request/classify"
 )
 
 // In a history, '.' is a page and 'x' a refusal. '!' confirms the refusals so far as a cluster and 'o' as an outage, and either makes the pace
@@ -21,6 +22,7 @@ func TestLimitStates(t *testing.T) {
 		"no cluster":                     {pages + "x.x" + pages, 0, noLimit, false},
 		"a cluster":                      {noisy + "xxxxxx!x.", 0, limitSuspected, false},
 		"a cluster after only pages":     {pages + "xxxxxx!x.", 0, limitProven, true},
+		"rare errors after only pages":   {pages + "x......x......xx!x.", 0, limitSuspected, false},
 		"a cluster at the start":         {"....xxxxxx!x.", 0, limitSuspected, false},
 		"a cluster long after a refusal": {pages + noisy + "xxxxxx!x.", 0, limitSuspected, false},
 		"a cluster after chance":         {pages + "xxxxxx!~" + pages + "xxxxxx!x.", 0, limitSuspected, false},
@@ -48,7 +50,7 @@ func slowdownAfter(history string, interval time.Duration) *slowdown {
 			d.review(site, log)
 		case 'x':
 			site.attempts++
-			site.add(&refusal{number: Number{ofSite: site.attempts}, state: provisional}, ofSite, maxRefusals)
+			site.add(&refusal{Refusal: Refusal{Kind: classify.Limited}, number: Number{ofSite: site.attempts}, state: provisional}, ofSite, maxRefusals)
 			d.noteRefusal(site.attempts, interval)
 		case '!':
 			d.begin(site.series(ofSite), site, log, "")
