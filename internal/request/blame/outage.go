@@ -149,15 +149,18 @@ func (v *Visit) notePassed(h *subject, l level, a Answer, now time.Time) Verdict
 		return Verdict{Held: true, Check: v.canaryFor(h.hold, a)}
 	case h.hold.cause != causeUnknown, c.refused:
 		return v.applyCause(h, l, a, a.Kind, now)
-	case c.served.After(h.hold.started) && !v.hadNoPause(h.hold):
+	case c.served.After(h.hold.started) && !v.hadNoPause(h.hold, a):
 		return v.applyCause(h, l, a, classify.Served, now)
 	}
 	return Verdict{Held: true}
 }
 
-// hadNoPause reports whether the request was getting its lease when a hold began whose cause is still sought. A limit refuses it like a bad URL, and
-// may have a token for the canary request. TestQuickstartDoesNotStall of internal/tests/yield fails without it.
-func (v *Visit) hadNoPause(h *hold) bool { return h.cause == causeUnknown && v.turnOf != h }
+// hadNoPause reports whether a request with a 429 was getting its lease when a hold began whose cause is still sought. A limit refuses it like a bad
+// URL, and may have a token for the canary request. Only with a 429 would that mistake make URLs wait. TestQuickstartDoesNotStall of
+// internal/tests/yield fails without it.
+func (v *Visit) hadNoPause(h *hold, a Answer) bool {
+	return a.isTooMany() && h.cause == causeUnknown && v.turnOf != h
+}
 
 // mayCheck reports whether a canary request is worth sending for a refusal. It is not if a key must wait whatever the answer is.
 func (v *Visit) mayCheck(a Answer) bool {
@@ -190,7 +193,7 @@ func (v *Visit) Checked(a Answer, canary classify.Kind) (verdict Verdict) {
 	}
 	switch h, l := v.holding(); {
 	case h == nil:
-	case h.hold != checked, canary.Succeeded() && v.hadNoPause(checked): // the request has not passed this hold, or not in its turn
+	case h.hold != checked, canary.Succeeded() && v.hadNoPause(checked, a): // the request has not passed this hold, or not in its turn
 		verdict.Held = true
 	default:
 		verdict = v.applyCause(h, l, a, canary, now)
