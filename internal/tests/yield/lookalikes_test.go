@@ -70,7 +70,7 @@ func limitedImages() []named {
 		{"images-only-rare", goal{ratio: 0.25, lost: 0.1}, site(inTurn(4, 1), 6, 300, imageLimit(0.2))},
 		{"images-only-ban", keeping(3), site(inTurn(1, 1), 6, 300, banning)},
 		{"images-only-noise", keeping(0.25), site(inTurn(1, 1), 6, 300, imageLimit(0.5), atRandom(0.02, 429, 503, 403))},
-		{"images-only-badurls", goal{ratio: 0.25, lost: 0.05}, badURLs(0.05, 1, refuse(429)).with(func(c *crawl) {
+		{"images-only-badurls", goal{ratio: 0.25, lost: 0.05, seeds: 61}, badURLs(0.05, 1, refuse(429)).with(func(c *crawl) {
 			c.answers, c.url = firstOf(imageLimit(0.5), c.answers), inTurn(1, 1)
 			c.proxies, c.workers, c.once = 3, 6, true
 		})},

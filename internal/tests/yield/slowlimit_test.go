@@ -149,10 +149,26 @@ func slowLimits() []named {
 		}
 		return crawl{answers: counting, proxies: 5, workers: 4, once: true, warmUp: 3600, length: 7200}
 	}
-	badRuns := badURLs(0.08, 10, refuse(429)).with(func(c *crawl) { c.answers, c.proxies, c.workers, c.length = firstOf(fail2ban(), c.answers), 6, 4, 600 })
 	return []named{
 		{"slow-limit", goal{percent: 90, allowed: allowed, refusals: allowed * 7 / 100}, site(0)},
 		{"slow-limit-noise", goal{percent: 90, allowed: allowed}, site(0.03)},
-		{"fail2ban-bad-runs", goal{ratio: 2, noBan: true, bans: 4}, badRuns},
+		{"fail2ban-bad-runs", goal{ratio: 2}, badRunsAtFail2ban()},
+	}
+}
+
+func badRunsAtFail2ban() crawl {
+	return badURLs(0.08, 10, refuse(429)).with(func(c *crawl) { c.answers, c.proxies, c.workers, c.length = firstOf(fail2ban(), c.answers), 6, 4, 600 })
+}
+
+// A run of bad URLs can get all six addresses banned, so the worst of a few crawls is chance.
+func TestBadRunsAtFail2banCostFewBans(t *testing.T) {
+	testenv.LongSimulation(t)
+	economize(t)
+	bans := 0
+	for _, r := range badRunsAtFail2ban().overSeeds(t, 30) {
+		bans += r.bans
+	}
+	if bans > 45 {
+		t.Errorf("30 crawls meet %d bans, want at most 45", bans)
 	}
 }
