@@ -88,12 +88,12 @@ func (d *slowdown) begin(cluster []*refusal, t *tally, log decision.Recorder, ev
 }
 
 // endsBurst reports whether the cluster that begins with a refusal looks like the end of a large burst: after many pages and no refusal, a rate
-// limiter refuses a third of the attempts or more. Such a burst hides how slow its limit is, so the first slowdown falls short, and the further
-// refusals must not count as chance. TestLargeBurstKeepsFewRefusals of internal/tests/yield fails without it.
+// limiter refuses a third of the attempts or more, at several addresses. Such a burst hides how slow its limit is, so the first slowdown falls
+// short, and the further refusals must not count as chance. TestLargeBurstKeepsFewRefusals of internal/tests/yield fails without it.
 func (d *slowdown) endsBurst(r *refusal, t *tally) bool {
 	first := d.firstRefusal > maxPages && r.number[ofSite] < d.firstRefusal+maxPages
 	dense := 3*len(t.refusals) > t.attempts-d.firstRefusal
-	return first && dense && r.isThrottled()
+	return first && dense && r.isThrottled() && countAddresses(t.refusals) > 1
 }
 
 // review compares the last confirmed cluster with the attempts since. Some sites refuse at random at any pace, so its refusals count as

@@ -50,7 +50,7 @@ func slowdownAfter(history string, interval time.Duration) *slowdown {
 			d.review(site, log)
 		case 'x':
 			site.attempts++
-			site.add(&refusal{Refusal: Refusal{Kind: classify.Limited}, number: Number{ofSite: site.attempts}, state: provisional}, ofSite, maxRefusals)
+			site.add(&refusal{address: new(address), Refusal: Refusal{Kind: classify.Limited}, number: Number{ofSite: site.attempts}, state: provisional}, ofSite, maxRefusals)
 			d.noteRefusal(site.attempts, interval)
 		case '!':
 			d.begin(site.series(ofSite), site, log, "")
