@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/custom/stuck"
 )
 
 // MemoryConfig configures a [Memory].
@@ -53,7 +55,7 @@ var (
 // NewMemory makes a store.
 func NewMemory(cfg MemoryConfig) *Memory {
 	cfg.Fleet = cmp.Or(cfg.Fleet, strings.ToLower(rand.Text()))
-	if cfg.Secrets != nil {
+	if cfg.Secrets != nil && !stuck.IsExempt(cfg.Secrets) {
 		cfg.Secrets = guardedSecrets{cfg.Secrets}
 	}
 	m := &Memory{cfg: cfg, life: rand.Text()[:8], staged: map[Key]*batch{}, table: newTable(), watchers: map[*watcher]bool{}}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/custom/stuck"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/manifest"
 	"github.com/proxyfleet/fleet/provider"
@@ -74,9 +75,15 @@ func (c Config) withDocuments() (_ Config, _ *documents, err error) {
 	c.Lease.Targets = d.targets.rules(declared)
 	if c.declares() {
 		d.secrets = manifest.NewSecrets()
-		c.Secrets = d.secrets
+		c.Secrets = declaredSecrets{Secrets: d.secrets}
 	}
 	return c, d, nil
+}
+
+// declaredSecrets are the Secrets of the documents, which are in memory.
+type declaredSecrets struct {
+	*manifest.Secrets
+	stuck.Exempt
 }
 
 // configuration returns the FleetConfiguration of a set, or an empty one.
