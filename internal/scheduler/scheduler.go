@@ -27,6 +27,10 @@ import (
 // database without exhausting its connections.
 const storeWorkers = 16
 
+// changeBuffer is how many changed keys may wait for a reader. Without a buffer, the watch would wait for the CPU behind all passes and
+// probes after every few keys, and a large fleet would take several times as long to be ready.
+const changeBuffer = 1024
+
 // Config names the parts that a [Scheduler] joins.
 type Config struct {
 	// Reconciler makes the passes. The scheduler shares its store, providers, hasher, intervals and logger, which must be set.
@@ -121,7 +125,7 @@ func (s *Scheduler) watch(ctx context.Context, q *queue) error {
 	defer readers.Wait()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	changes := make(chan proxy.Key)
+	changes := make(chan proxy.Key, changeBuffer)
 	for range storeWorkers {
 		readers.Go(func() { s.readChanges(ctx, changes, q) })
 	}

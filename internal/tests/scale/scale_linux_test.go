@@ -108,7 +108,7 @@ func (m *measurement) start(alone time.Duration) {
 	m.get(m.server.api + "/healthz")
 	mark("the API answers")
 	m.until("a lease", m.lease)
-	mark("first lease")
+	m.atMost("first lease, relative to the engine alone", "%.2f", float64(mark("first lease"))/float64(alone), 0.5)
 	m.until("all Ready", func() bool { return m.mock.probes.Load() >= int64(m.n) && m.allReady() }) // counting costs the server time
 	m.atMost("ratio to the engine alone", "%.2f", float64(mark("all Ready"))/float64(alone), 1.5)
 	resident := m.server.memory("VmRSS")
