@@ -1,4 +1,4 @@
-# The parts of "make test-slow". Each is sized for at most 30 minutes on two idle cores, and runs only tests that its variables
+# The parts of "make test-slow". Each takes up to an hour on two idle cores, and runs only tests that its variables
 # or the race detector extend beyond "make test-race" and "make test-backends". The timeout leaves room for slower machines.
 SLOWTEST = go test -count=1 -vet=off -timeout 2h $(TESTFLAGS)
 KILLTEST = KILLS=$(or $(KILLS),500) $(SLOWTEST) -race
