@@ -13,7 +13,7 @@ import (
 //
 //	from            to              when
 //	noLimit         limitSuspected  a cluster of the whole site is confirmed, which slows the crawl
-//	noLimit         limitProven     that cluster looks like the end of a large burst
+//	any             limitProven     a confirmed cluster looks like the end of a large burst
 //	limitSuspected  limitProven     far fewer refusals have followed the last cluster
 //	any             noLimit         chance explains the refusals
 type limitState int
@@ -91,7 +91,7 @@ func (d *slowdown) begin(cluster []*refusal, t *tally, log decision.Recorder, ev
 // limiter refuses a third of the attempts or more, at several addresses. Such a burst hides how slow its limit is, so the first slowdown falls
 // short, and the further refusals must not count as chance. TestLargeBurstKeepsFewRefusals of internal/tests/yield fails without it.
 func (d *slowdown) endsBurst(r *refusal, t *tally) bool {
-	const minRefusals = 6 // fewer are often that close together by chance
+	const minRefusals = 6 // fewer are often a third of the attempts by chance
 	first := d.firstRefusal > maxPages && r.number[ofSite] < d.firstRefusal+maxPages
 	dense := len(t.refusals) >= minRefusals && 3*len(t.refusals) > t.attempts-d.firstRefusal
 	return first && dense && r.isThrottled() && countAddresses(t.refusals) > 1
