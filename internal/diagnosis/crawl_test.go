@@ -546,12 +546,13 @@ func TestMoreAddressesHelpWhereTheFindingSaysSo(t *testing.T) {
 }
 
 // TestScopeOfLimits crawls random sites. The diagnosis may leave open whose requests they count, but should hardly ever be wrong.
-// The goal is eight right findings for each wrong one. It has about five, and the bound leaves room for the chance of a sample.
+// The goal is eight right findings for each wrong one. The bound leaves room for the chance of a sample.
 func TestScopeOfLimits(t *testing.T) {
 	testenv.LongSimulation(t)
-	results, sites := map[string]int{}, 3**drawnSites
-	for seed := range sites {
-		s := drawSite(seed)
+	const repeats = 3 // two crawls of a site may end with different findings
+	results, crawls := map[string]int{}, repeats*3**drawnSites
+	for i := range crawls {
+		s := drawSite(i / repeats)
 		kind, _ := limitKind(t, s, 4*time.Minute)
 		results[s.Counts+": "+kind]++
 	}
@@ -562,7 +563,7 @@ func TestScopeOfLimits(t *testing.T) {
 	right := addresses + networks + results["all: limit_in_total"]
 	wrong := results["address: limit_in_total"] + results["address: limit_per_network"] + results["network: limit_in_total"] +
 		results["all: limit_per_address"] + results["all: limit_per_network"]
-	if right < sites/4 || addresses == 0 || networks == 0 || 3*wrong > right {
-		t.Errorf("of %d sites, %d are right and %d wrong", sites, right, wrong)
+	if right < crawls/4 || addresses == 0 || networks == 0 || 3*wrong > right {
+		t.Errorf("of %d crawls, %d are right and %d wrong", crawls, right, wrong)
 	}
 }
