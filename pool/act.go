@@ -39,11 +39,11 @@ func (c *Controller) act(ctx context.Context, f *facts, d decision, s *state) er
 		}, "cause", m.due)
 	}
 	for _, m := range d.update {
-		w.try(ctx, "member edited", m.Name, func() error { return c.edit(ctx, f, m) })
+		w.try(ctx, "member edited", m.Name, func() error { return c.edit(ctx, f, s, m) })
 	}
 	for _, at := range d.create {
 		s.counted = time.Time{}
-		w.try(ctx, "member added", at.name, func() error { return c.add(ctx, f, at, d.takenBack[at.name]) })
+		w.try(ctx, "member added", at.name, func() error { return c.add(ctx, f, s, at, d.takenBack[at.name]) })
 	}
 	if len(d.takenBack) > 0 {
 		w.log.WarnContext(ctx, "the pool uses existing instances that it had no record of; if another fleet has them, choose another fleetID", "instances", len(d.takenBack))
@@ -104,18 +104,18 @@ func (c *Controller) uncountRefusal(ctx context.Context, key proxy.Key) {
 	})
 }
 
-func (c *Controller) add(ctx context.Context, f *facts, at placement, takenBack bool) error {
+func (c *Controller) add(ctx context.Context, f *facts, s *state, at placement, takenBack bool) error {
 	want := f.spec.memberSpec(f.pool.Name, at.zone)
-	return c.declare(ctx, f, at.name, want, want, takenBack)
+	return c.declare(ctx, f, s, at.name, want, want, takenBack)
 }
 
-func (c *Controller) edit(ctx context.Context, f *facts, m *member) error {
+func (c *Controller) edit(ctx context.Context, f *facts, s *state, m *member) error {
 	want := f.spec.memberSpec(f.pool.Name, m.zone())
-	return c.declare(ctx, f, m.Name, m.withStoredShape(want), want, m.Annotations[takenBackAnnotation] != "")
+	return c.declare(ctx, f, s, m.Name, m.withStoredShape(want), want, m.Annotations[takenBackAnnotation] != "")
 }
 
 // declare sends the spec of a member, and notes how the result differs from the one that the template asks for.
-func (c *Controller) declare(ctx context.Context, f *facts, name string, sent, want proxy.Spec, takenBack bool) error {
+func (c *Controller) declare(ctx context.Context, f *facts, s *state, name string, sent, want proxy.Spec, takenBack bool) error {
 	d := proxy.Declaration{Spec: sent, Annotations: map[string]string{Annotation: f.pool.Name}}
 	if takenBack {
 		d.Annotations[takenBackAnnotation] = "true"
@@ -123,6 +123,9 @@ func (c *Controller) declare(ctx context.Context, f *facts, name string, sent, w
 	stored, err := c.cfg.Members.Put(ctx, proxy.Key{Namespace: f.pool.Namespace, Name: name}, d, f.pool.MemberSource())
 	if err != nil {
 		return err
+	}
+	if !stored.Draining() { // a drain may begin before the next pass
+		s.watched[stored.UID] = true
 	}
 	return c.noteAlteration(ctx, stored, want)
 }

@@ -441,6 +441,24 @@ func TestDrainFromBeforeARestartRunsToItsEnd(t *testing.T) {
 	})
 }
 
+func TestIdleMemberThatIsDrainedAtItsStartIsDeleted(t *testing.T) {
+	run(t, fixed(1, 3), func(w *world) {
+		w.scale(2)
+		for range 200 { // the drain must come before the next pass
+			if p, err := w.records.Get(w.Context(), key("p-2")); err == nil && !p.Status.Instance.Planned.Std().IsZero() {
+				break
+			}
+			w.wait(10 * time.Millisecond)
+		}
+		must(proxy.Update(w.Context(), w.records, key("p-2"), w.records.UpdateMeta, func(p *proxy.Proxy) error {
+			p.Annotations[proxy.DrainAnnotation] = "true"
+			return nil
+		}))
+		w.wait(time.Minute)
+		w.has(2, 3, 1)
+	})
+}
+
 func TestDrainWithoutATimeGetsDrainTimeout(t *testing.T) {
 	testenv.Simulation(t)
 	run(t, fixed(1, 2), func(w *world) {
