@@ -444,9 +444,13 @@ func TestDrainFromBeforeARestartRunsToItsEnd(t *testing.T) {
 func TestIdleMemberThatIsDrainedAtItsStartIsDeleted(t *testing.T) {
 	run(t, fixed(1, 3), func(w *world) {
 		w.scale(2)
-		for range 200 { // the drain must come before the next pass
+		deadline := time.Now().Add(2 * time.Second) // the drain must come before the next pass
+		for {
 			if p, err := w.records.Get(w.Context(), key("p-2")); err == nil && !p.Status.Instance.Planned.Std().IsZero() {
 				break
+			}
+			if time.Now().After(deadline) {
+				w.Fatal("the instance of p-2 is not planned after 2s")
 			}
 			w.wait(10 * time.Millisecond)
 		}
