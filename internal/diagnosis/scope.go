@@ -308,5 +308,6 @@ func (s Scope) isShared() bool {
 
 func (s Scope) isOwn() bool {
 	v := s.votes
-	return v[own] > several+1 && v[own] >= 12*(v[shared]+v[doubtful])
+	// With one vote less, over three times as many shared limits pass for one per address at some time.
+	return v[own] > several && v[own] >= 12*(v[shared]+v[doubtful])
 }

@@ -29,8 +29,8 @@ func (c *crawled) rounds(n int, prefix string, proxies int) {
 }
 
 // refuseLeaders lets each of some addresses run ahead until it is refused.
-func (c *crawled) refuseLeaders(prefix string, proxies int) Scope {
-	for i := range 5 {
+func (c *crawled) refuseLeaders(leaders int, prefix string, proxies int) Scope {
+	for i := range leaders {
 		for range 20 - i {
 			c.answer(fmt.Sprint(prefix, i), true)
 		}
@@ -58,8 +58,19 @@ func TestScopeFollowsProxiesThatReplaceTheSample(t *testing.T) {
 	var c crawled
 	c.rounds(3, "old", 2*maxSampled)
 	c.rounds(20, "new", 8)
-	if s := c.refuseLeaders("new", 8); !s.isOwn() || s.isShared() || len(c.addresses) > maxSampled {
+	if s := c.refuseLeaders(5, "new", 8); !s.isOwn() || s.isShared() || len(c.addresses) > maxSampled {
 		t.Errorf("%+v, of %d addresses", s, len(c.addresses))
+	}
+}
+
+// A learned pace avoids refusals, so a crawl gets few of them to judge by.
+func TestFourRefusalsOfTheBusiestAddressShowItsOwnLimit(t *testing.T) {
+	for refusals, want := range map[int]bool{3: false, 4: true} {
+		var c crawled
+		c.rounds(20, "p", 8)
+		if s := c.refuseLeaders(refusals, "p", 8); s.isOwn() != want {
+			t.Errorf("after %d refusals: %+v", refusals, s)
+		}
 	}
 }
 
