@@ -255,6 +255,8 @@ func (s *scope) servedAfterMore(past []mark, refused time.Time, margin func(page
 // Scope is the evidence on whose requests the limit of a site counts.
 type Scope struct {
 	votes [shared + 1]int
+	// served counts the sampled addresses that have had a page.
+	served int
 	// uneven reports whether some addresses get far more pages than those that share a limit.
 	uneven bool
 	// widespread reports whether nearly all addresses have been refused.
@@ -271,6 +273,11 @@ func (s *scope) evidence(now time.Time) (e Scope) {
 			b.vote, sharing[b.of] = shared, true
 		}
 		e.votes[b.vote]++
+	}
+	for _, a := range s.addresses {
+		if len(a.marks) > 0 {
+			e.served++
+		}
 	}
 	e.widespread = 4*len(refused) >= 3*len(s.addresses)
 	e.uneven = len(sharing) >= several && s.outdone(sharing, now)
@@ -306,8 +313,10 @@ func (s Scope) isShared() bool {
 	return v[shared] > several+1 && 6*v[shared] >= v[neutral]+v[own]+v[doubtful]+v[shared]
 }
 
+// isOwn needs more votes from fewer addresses, because a shared limit then often refuses the busiest one by chance. With two addresses,
+// it does so nearly as often as a limit per address.
 func (s Scope) isOwn() bool {
 	v := s.votes
-	// With one vote less, over three times as many shared limits pass for one per address at some time.
-	return v[own] > several && v[own] >= 12*(v[shared]+v[doubtful])
+	enough := s.served >= 4 && v[own] >= 4 || s.served == 3 && v[own] >= 6
+	return enough && v[own] >= 12*(v[shared]+v[doubtful])
 }

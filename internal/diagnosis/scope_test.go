@@ -29,8 +29,8 @@ func (c *crawled) rounds(n int, prefix string, proxies int) {
 }
 
 // refuseLeaders lets each of some addresses run ahead until it is refused.
-func (c *crawled) refuseLeaders(leaders int, prefix string, proxies int) Scope {
-	for i := range leaders {
+func (c *crawled) refuseLeaders(prefix string, proxies int) Scope {
+	for i := range 5 {
 		for range 20 - i {
 			c.answer(fmt.Sprint(prefix, i), true)
 		}
@@ -58,18 +58,26 @@ func TestScopeFollowsProxiesThatReplaceTheSample(t *testing.T) {
 	var c crawled
 	c.rounds(3, "old", 2*maxSampled)
 	c.rounds(20, "new", 8)
-	if s := c.refuseLeaders(5, "new", 8); !s.isOwn() || s.isShared() || len(c.addresses) > maxSampled {
+	if s := c.refuseLeaders("new", 8); !s.isOwn() || s.isShared() || len(c.addresses) > maxSampled {
 		t.Errorf("%+v, of %d addresses", s, len(c.addresses))
 	}
 }
 
-// A learned pace avoids refusals, so a crawl gets few of them to judge by.
-func TestFourRefusalsOfTheBusiestAddressShowItsOwnLimit(t *testing.T) {
-	for refusals, want := range map[int]bool{3: false, 4: true} {
+func TestFewAddressesNeedMoreRefusalsToShowTheirOwnLimit(t *testing.T) {
+	for _, test := range []struct {
+		proxies, refusals int
+		want              bool
+	}{{8, 3, false}, {8, 4, true}, {4, 4, true}, {3, 5, false}, {3, 6, true}, {2, 8, false}} {
 		var c crawled
-		c.rounds(20, "p", 8)
-		if s := c.refuseLeaders(refusals, "p", 8); s.isOwn() != want {
-			t.Errorf("after %d refusals: %+v", refusals, s)
+		c.answer("banned", false) // it does not count as an address
+		for i := range test.refusals {
+			c.rounds(5, "p", test.proxies)
+			c.rounds(4+i, "p", 1)
+			c.answer("p0", false)
+		}
+		c.rounds(5, "p", test.proxies)
+		if s := c.evidence(c.now); s.votes[own] != test.refusals || s.isOwn() != test.want {
+			t.Errorf("%+v: got %+v", test, s)
 		}
 	}
 }
