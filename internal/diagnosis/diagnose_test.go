@@ -24,7 +24,7 @@ func healthy() Facts {
 func limited(v vote) func(*Facts) {
 	return func(f *Facts) {
 		f.Learned, f.Minute.Refusals, f.Scope.votes[v] = lease.LearnedPace{Interval: 2 * time.Second, Confirmed: true}, 9, 9
-		f.Scope.served = 12
+		f.Scope.ownWeight = f.Scope.votes[own] * enoughWeight / 4
 		waiting(lease.NoMatch{Considered: 12, AtCapacity: 12, Paced: 12})(f)
 	}
 }

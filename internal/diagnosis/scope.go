@@ -44,6 +44,8 @@ type ballot struct {
 	of   *address
 	sent time.Time
 	vote vote
+	// weight is set with the vote, and counts only for own.
+	weight int
 	// crowded reports whether the address had a page under way, or a connection that got no answer. A limit on the requests at
 	// once or on the connections of each address then explains the refusal, after however few pages.
 	crowded bool
@@ -190,8 +192,30 @@ func (s *scope) settle(now time.Time) {
 	for i := len(s.ballots) - 1; i >= 0; i-- {
 		if b := &s.ballots[i]; b.vote == unsettled && now.Sub(b.sent) >= settleTime {
 			b.vote = s.judge(*b)
+			b.weight = s.weight(b.sent)
 		}
 	}
+}
+
+// enoughWeight is the weight of the votes that show a limit per address.
+const enoughWeight = 12
+
+// weight returns how much it counts that the site has refused the busiest address. A shared limit often does so by chance if few
+// addresses are in use. Four or more therefore need four votes, three need six, and two cannot tell the limits apart.
+func (s *scope) weight(refused time.Time) int {
+	inUse := 0
+	for _, a := range s.addresses {
+		if len(a.before(refused.Add(-longWindow))) < len(a.marks) {
+			inUse++
+		}
+	}
+	switch {
+	case inUse >= 4:
+		return enoughWeight / 4
+	case inUse == 3:
+		return enoughWeight / 6
+	}
+	return 0
 }
 
 func (s *scope) judge(b ballot) vote {
@@ -255,8 +279,8 @@ func (s *scope) servedAfterMore(past []mark, refused time.Time, margin func(page
 // Scope is the evidence on whose requests the limit of a site counts.
 type Scope struct {
 	votes [shared + 1]int
-	// served counts the sampled addresses that have had a page.
-	served int
+	// ownWeight is the sum of the weights of the votes for a limit per address.
+	ownWeight int
 	// uneven reports whether some addresses get far more pages than those that share a limit.
 	uneven bool
 	// widespread reports whether nearly all addresses have been refused.
@@ -273,10 +297,8 @@ func (s *scope) evidence(now time.Time) (e Scope) {
 			b.vote, sharing[b.of] = shared, true
 		}
 		e.votes[b.vote]++
-	}
-	for _, a := range s.addresses {
-		if len(a.marks) > 0 {
-			e.served++
+		if b.vote == own {
+			e.ownWeight += b.weight
 		}
 	}
 	e.widespread = 4*len(refused) >= 3*len(s.addresses)
@@ -313,10 +335,7 @@ func (s Scope) isShared() bool {
 	return v[shared] > several+1 && 6*v[shared] >= v[neutral]+v[own]+v[doubtful]+v[shared]
 }
 
-// isOwn needs more votes from fewer addresses, because a shared limit then often refuses the busiest one by chance. With two addresses,
-// it does so nearly as often as a limit per address.
 func (s Scope) isOwn() bool {
 	v := s.votes
-	enough := s.served >= 4 && v[own] >= 4 || s.served == 3 && v[own] >= 6
-	return enough && v[own] >= 12*(v[shared]+v[doubtful])
+	return s.ownWeight >= enoughWeight && v[own] >= 12*(v[shared]+v[doubtful])
 }

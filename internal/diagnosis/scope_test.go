@@ -69,13 +69,17 @@ func TestFewAddressesNeedMoreRefusalsToShowTheirOwnLimit(t *testing.T) {
 		want              bool
 	}{{8, 3, false}, {8, 4, true}, {4, 4, true}, {3, 5, false}, {3, 6, true}, {2, 8, false}} {
 		var c crawled
-		c.answer("banned", false) // it does not count as an address
+		// Only the addresses that get pages at the time of a refusal count.
+		c.rounds(1, "gone", 4)
+		c.now = c.now.Add(5 * time.Minute)
+		c.answer("banned", false)
 		for i := range test.refusals {
 			c.rounds(5, "p", test.proxies)
 			c.rounds(4+i, "p", 1)
 			c.answer("p0", false)
 		}
 		c.rounds(5, "p", test.proxies)
+		c.rounds(1, "added", 4)
 		if s := c.evidence(c.now); s.votes[own] != test.refusals || s.isOwn() != test.want {
 			t.Errorf("%+v: got %+v", test, s)
 		}
