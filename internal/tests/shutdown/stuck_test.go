@@ -140,6 +140,8 @@ func TestCallThatNeverReturns(t *testing.T) {
 				if !w.leases(s) {
 					t.Error("no proxy is leased before the defect")
 				}
+				// The fleet acts on the next two writes at once, so the defect comes first, unless it would block them too.
+				w.armed.Store(at != "Journal.Save")
 				w.declare("created")
 				testenv.Check(t, w.records.Delete(t.Context(), key("deleted")))
 				w.armed.Store(true)
