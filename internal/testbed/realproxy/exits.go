@@ -12,10 +12,10 @@ import (
 )
 
 // Exits starts a proxy on each of some loopback addresses, and returns their URLs with logins. They are Squid, tinyproxy and the
-// SOCKS5 server MicroSocks in turn. Each connects from its own address, and resolves a host to 127.0.0.1.
-func Exits(t testing.TB, host string, addresses ...string) (urls []string) {
+// SOCKS5 server MicroSocks in turn. Each connects from its own address, and resolves host to hostAddress.
+func Exits(t testing.TB, host, hostAddress string, addresses ...string) (urls []string) {
 	t.Helper()
-	hosts := writeConfig(t, "127.0.0.1 "+host+"\n")
+	hosts := writeConfig(t, hostAddress+" "+host+"\n")
 	for i, address := range addresses {
 		e := exit{t, address, hosts}
 		start := []func() *url.URL{e.squid, e.tinyproxy, e.microsocks}[i%3]

@@ -69,7 +69,7 @@ const (
 )
 
 func (w *World) startSites() *Sites {
-	plain, secure := w.net.Listen(mocknet.AnyPort), w.net.Listen(mocknet.AnyPort)
+	plain, secure := w.net.Listen(w.SiteAddress()+":0"), w.net.Listen(w.SiteAddress()+":0")
 	s := &Sites{
 		addresses: map[string]string{"80": plain.Addr().String(), "443": secure.Addr().String()},
 		limits:    map[string]Limit{}, html: map[string]func(string) string{}, visitors: map[visitor]standing{},

@@ -12,6 +12,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"runtime"
 	"sync/atomic"
 	"testing"
 
@@ -60,8 +61,16 @@ func On(t testing.TB, n *mocknet.Network) *World {
 	return w
 }
 
-// Address returns loopback address i of this world, from 1 to 254. Proxies take those above 100.
+// Address returns loopback address i of this world, from 1 to 254. The sites take 100, and proxies those above.
 func (w *World) Address(i int) string { return fmt.Sprint(w.prefix, i) }
+
+// SiteAddress returns the address of the sites. On 127.0.0.1 they would count requests that other processes send to a port's former owner.
+func (w *World) SiteAddress() string {
+	if runtime.GOOS != "linux" {
+		return "127.0.0.1" // there may be no other
+	}
+	return w.Address(100)
+}
 
 // Write replaces a file in the world's folder atomically, and returns its path.
 func (w *World) Write(name, text string) string {

@@ -22,7 +22,7 @@ func TestFaults(t *testing.T) {
 	b.caFile = b.Write("ca.pem", b.CA)
 	b.probeURL = b.startSite(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) }), false)
 	for i := range 4 { // the first proxy of Exits is a Squid, whose name comes from an address that no other test uses
-		b.squids = append(b.squids, realproxy.Exits(t, world.Host(0), b.Address(71+i))...)
+		b.squids = append(b.squids, realproxy.Exits(t, world.Host(0), "127.0.0.1", b.Address(71+i))...)
 	}
 
 	var cells sync.WaitGroup // t.Parallel would run only one for each core, and they mostly wait

@@ -63,8 +63,8 @@ func startBrowsers(t testing.TB, limit browserLimit, length time.Duration) map[s
 	}
 	shared := user{
 		TB: t, world: w, program: program, patience: 10 * time.Minute,
-		probeURL: fmt.Sprintf("https://%s:%d/", hosts[0], realproxy.Nginx(t, w.Certificate(), "return 204;")),
-		list:     w.Write("proxies.txt", strings.Join(realproxy.Exits(t, strings.Join(hosts, " "), exits...), "\n")),
+		probeURL: fmt.Sprintf("https://%s:%d/", hosts[0], realproxy.NginxAt(t, w.SiteAddress(), w.Certificate(), "return 204;")),
+		list:     w.Write("proxies.txt", strings.Join(realproxy.Exits(t, strings.Join(hosts, " "), w.SiteAddress(), exits...), "\n")),
 	}
 	example := filepath.Join(npmInstall(t, "../../../examples/playwright"), "crawl.mjs")
 	env := []string{"PATH=" + os.Getenv("PATH"), "SSL_CERT_FILE=" + w.Write("ca.pem", w.CA), "CHROMIUM=" + shared.chromium()}
@@ -72,7 +72,7 @@ func startBrowsers(t testing.TB, limit browserLimit, length time.Duration) map[s
 	crawls := map[string]browserCrawl{} // both start before the first is checked, because they mostly wait
 	for name, flags := range map[string][]string{"passthrough": nil, "inspected": {"--gateway-inspect", "*." + world.Host(0)}} {
 		c := browserCrawl{user: shared, log: filepath.Join(t.TempDir(), "access.log"), pages: int(limit.allows(length))}
-		port := realproxy.Nginx(t, w.Certificate(), shopDirectives(c.log, hosts[1:]),
+		port := realproxy.NginxAt(t, w.SiteAddress(), w.Certificate(), shopDirectives(c.log, hosts[1:]),
 			fmt.Sprintf("limit_req_zone $binary_remote_addr zone=address:1m rate=%dr/m;", limit.perMinute), "log_format brief '$msec $status $request_uri';")
 		command := []string{"node", example}
 		for i := range c.pages {

@@ -18,7 +18,7 @@ func TestDirectFirst(t *testing.T) {
 	t.Parallel()
 	const pages, workers = 40, 4
 	program, w, curl := world.Build(t), world.New(t), testenv.Installed(t, "curl", "curl")
-	exits := realproxy.Exits(t, "localhost", w.Address(1), w.Address(2), w.Address(3))
+	exits := realproxy.Exits(t, "localhost", "127.0.0.1", w.Address(1), w.Address(2), w.Address(3))
 	list := w.Write("proxies.csv", "country,url\nde,\""+strings.Join(exits, "\"\nde,\"")+"\"\n")
 	probeURL := fmt.Sprintf("https://localhost:%d/", realproxy.Nginx(t, w.Certificate(), "return 204;"))
 	trust := "SSL_CERT_FILE=" + w.Write("ca.pem", w.CA)

@@ -67,11 +67,11 @@ func TestRealSite(t *testing.T) {
 		exits = append(exits, w.Address(i+1))
 	}
 	site := func(directives string, global ...string) string {
-		return fmt.Sprintf("https://%s:%d/", world.Host(0), realproxy.Nginx(t, w.Certificate(), directives, global...))
+		return fmt.Sprintf("https://%s:%d/", world.Host(0), realproxy.NginxAt(t, w.SiteAddress(), w.Certificate(), directives, global...))
 	}
 	shared := user{
 		TB: t, program: program, probeURL: site("return 204;"), patience: 8 * time.Minute,
-		list: w.Write("proxies.txt", strings.Join(realproxy.Exits(t, world.Host(0), exits...), "\n")),
+		list: w.Write("proxies.txt", strings.Join(realproxy.Exits(t, world.Host(0), w.SiteAddress(), exits...), "\n")),
 	}
 	trust := "SSL_CERT_FILE=" + w.Write("ca.pem", w.CA)
 
@@ -182,6 +182,9 @@ func (m mirror) logged(t *testing.T) (sum siteLog) {
 		_, err := fmt.Sscan(line, &address, &protocol, &status, &path)
 		testenv.Check(t, err)
 		senders[address] = true
+		if !slices.Contains(m.exits, address) {
+			t.Errorf("a request has come without a proxy: %s", line)
+		}
 		if protocol == "HTTP/2.0" {
 			sum.http2++
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -49,6 +50,9 @@ func checkCrawl(t *testing.T, w *world.World, f *world.Fleet, proxies []*world.P
 	hits, byExit := w.Sites.Hits(), map[string]int{}
 	for _, h := range hits {
 		byExit[h.Exit]++
+		if !slices.ContainsFunc(proxies, func(p *world.Proxy) bool { return p.Exit == h.Exit }) {
+			t.Errorf("a request has come without a working proxy: %+v", h)
+		}
 	}
 	for _, p := range proxies {
 		if byExit[p.Exit] == 0 {
