@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net"
 	"net/http"
 	"sync"
 	"testing"
@@ -100,11 +101,22 @@ type leased struct {
 
 // crawl runs the crawlers until the server is killed.
 func (w *crawl) crawl(s *server, random *rand.Rand) {
+	// The client retries unanswered calls in the background, and a server of another test may get the port of the killed one.
+	connected, disconnect := context.WithCancel(w.t.Context())
+	defer disconnect()
+	dial := func(_ context.Context, network, address string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(connected, network, address)
+	}
+	transport := &http.Transport{DialContext: dial, MaxIdleConnsPerHost: 6}
+	fleet, err := client.New(client.Config{BaseURL: s.url, HTTPClient: &http.Client{Transport: transport}})
+	if err != nil {
+		w.t.Fatal(err)
+	}
 	var crawlers sync.WaitGroup
 	for n := range 6 {
 		own := rand.New(rand.NewPCG(random.Uint64(), 2))
 		crawlers.Go(func() {
-			for i := 0; w.step(s.client, own, fmt.Sprintf("%d-%d-%d", w.life, n, i)); i++ {
+			for i := 0; w.step(fleet, own, fmt.Sprintf("%d-%d-%d", w.life, n, i)); i++ {
 			}
 		})
 	}
