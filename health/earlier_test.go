@@ -21,6 +21,7 @@ type laterRun struct {
 	verdicts *carryover.Verdicts
 	probes   atomic.Int32
 	failNext atomic.Bool
+	urlFails atomic.Bool
 	stop     context.CancelFunc
 }
 
@@ -36,6 +37,9 @@ func startLaterRun(t *testing.T, age time.Duration, failing, silent int32) *late
 		<-time.After(time.Millisecond)
 		if n <= failing+silent || r.failNext.Swap(false) {
 			return health.Result{Party: health.PartyDial}
+		}
+		if r.urlFails.Load() {
+			return health.Result{Party: health.PartyProxyRefusal}
 		}
 		return health.Result{OK: true}
 	})})
@@ -146,5 +150,26 @@ func TestOneFailureRefutesAnEarlierVerdict(t *testing.T) {
 		if s, _ := r.Snapshot(key, ""); s.Verdict != health.Unhealthy {
 			t.Errorf("the proxy is %v", s.Verdict)
 		}
+	})
+}
+
+func TestOutageOfTheProbeURLTakesTheUsualThresholdInALaterRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := startLaterRun(t, time.Minute, 0, 0)
+		expectAfter := func(d time.Duration, want health.Verdict) {
+			for range d / time.Second {
+				r.Active(false)
+				<-time.After(time.Second)
+			}
+			for i := range listedProxies {
+				if s, _ := r.Snapshot(strconv.Itoa(i), ""); s.Verdict != want || s.Stale {
+					t.Fatalf("after %v, proxy %d is %s (stale: %v), want %s and fresh", d, i, s.Verdict, s.Stale, want)
+				}
+			}
+		}
+
+		r.urlFails.Store(true)
+		expectAfter(2*time.Second, health.Healthy)
+		expectAfter(90*time.Second, health.Unhealthy)
 	})
 }

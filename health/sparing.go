@@ -135,7 +135,7 @@ func (e *Engine) reviewStale(known *entry, now time.Time) {
 		e.setStale(known, false)
 	case !known.wanted:
 		e.demandOf(known.target.check.Fallback).spared = true
-	case known.tally.failed == 0:
+	case known.tally.failed == 0, known.tally.recalled: // probes without a pause would all meet one outage of the URL
 		e.setStale(known, false)
 	default:
 		known.dueBy(now)
