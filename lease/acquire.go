@@ -154,17 +154,32 @@ func (m *Memory) tryGrant(r *request, probe probeWait, now time.Time) (acquireRe
 		return m.repeat(first, r), nil
 	}
 	proxies, refusal := m.choose(r, now)
+	if m.earlier != nil && m.sessions.of(r) == nil && r.Follows == "" {
+		w := m.earlier.waitForUnused(r, proxies, refusal, probe, now)
+		if w.check != nil {
+			return acquireResult{probe: w}, nil
+		}
+	}
 	if refusal != nil {
 		return acquireResult{}, refusal
+	}
+	return m.grantIfProbed(proxies, r, probe, now), nil
+}
+
+// grantIfProbed grants the chosen proxies, or returns the probe that the request must wait for first.
+func (m *Memory) grantIfProbed(proxies []*member, r *request, probe probeWait, now time.Time) acquireResult {
+	if m.earlier != nil {
+		proxies = slices.Clone(proxies) // Probing ahead makes the index choose again.
+		m.earlier.need(proxies, r, now)
 	}
 	if i := slices.IndexFunc(proxies, m.earlier.hasLost); i >= 0 {
 		m.stale.extend(proxies[i], probe, now)
 	}
 	probe = m.stale.waitFor(proxies, probe, now)
 	if probe.check != nil && !m.stale.letsPass(r, probe) {
-		return acquireResult{probe: probe}, nil
+		return acquireResult{probe: probe}
 	}
-	return m.grant(proxies, r, now), nil
+	return m.grant(proxies, r, now)
 }
 
 // repeat answers a request whose ID already has leases.
@@ -280,7 +295,7 @@ func (m *Memory) chooseAtLevel(r *request, fallback bool, now time.Time) ([]*mem
 	}
 	q := m.rules.query(r, fallback)
 	if m.earlier != nil && preferred == nil && r.count() == 1 {
-		preferred = m.earlier.choose(r, q, m.rules.rotates(r), now)
+		preferred = m.earlier.choose(r, q, now)
 	}
 	proxies, census := m.results.chooseFree(m.rules.chooserFor(r), r, &q, preferred, now)
 	switch {

@@ -26,9 +26,11 @@ type earlierRuns struct {
 	began    time.Time
 	advice   map[targetKey]*advice
 	occupied []string // the sorted names of the proxies at whose address a session is or was
+	recalled *recalledProxies
 
 	sites   *carryover.Sites
 	members memberTable
+	rules   *ruleSet
 	index   *index.Index[*member]
 }
 
@@ -41,7 +43,10 @@ type advice struct {
 // Resume implements [shared.RunStore].
 func (m sharedStore) Resume(sites *carryover.Sites, began time.Time) {
 	m.locked(func(now time.Time) {
-		e := &earlierRuns{began: began, advice: map[targetKey]*advice{}, sites: sites, members: m.members, index: m.index}
+		e := &earlierRuns{
+			began: began, advice: map[targetKey]*advice{}, recalled: newRecalledProxies(began, &m.stale),
+			sites: sites, members: m.members, rules: m.stale.rules, index: m.index,
+		}
 		waits := map[string]time.Time{}
 		for target, a := range sites.Advice() {
 			last := e.names(a.Last...)
@@ -81,11 +86,17 @@ func (e *earlierRuns) names(keys ...string) (names []string) {
 	return names
 }
 
+// occupy records a session on a proxy. A rotating proxy counts as one address: it is usually paid by
+// the byte, and would otherwise get every new session once the other addresses are occupied.
 func (e *earlierRuns) occupy(key string) {
 	if len(e.occupied) >= maxOccupied {
 		return
 	}
-	for _, name := range e.names(key) {
+	names := e.names(key)
+	if p := e.members[key]; p != nil && p.known && p.candidate.Endpoint.Rotating {
+		names = []string{p.candidate.Endpoint.FullName()}
+	}
+	for _, name := range names {
 		if at, found := slices.BinarySearch(e.occupied, name); !found {
 			e.occupied = slices.Insert(e.occupied, at, name)
 		}
@@ -125,23 +136,71 @@ func (e *earlierRuns) granted(p *member, r *request, now time.Time) {
 	}
 }
 
-// choose returns the free proxy that a request should get, or nil for that of the policy. rotates reports whether that is the default one.
-func (e *earlierRuns) choose(r *request, q index.Query[*member], rotates bool, now time.Time) *index.Node[*member] {
+// choose returns the free proxy that a request should get, or nil for that of the policy.
+func (e *earlierRuns) choose(r *request, q index.Query[*member], now time.Time) *index.Node[*member] {
 	a := e.adviceFor(r, now)
 	if p := e.proven(r, a, q.Fallback, now); p != nil {
 		return p
 	}
-	if r.Session != "" && len(e.occupied) < min(len(e.members), maxOccupied) {
+	if e.prefersFreeAddress(r) {
 		if p := e.firstExcept(q, now, a.refused, e.occupied); p != nil {
 			return p
 		}
 	}
-	if rotates {
+	if e.rules.rotates(r) {
 		if p := e.firstExcept(q, now, a.last, a.recent); p != nil && p.Proxy.granted == 0 {
 			return p
 		}
 	}
 	return e.firstExcept(q, now, a.last)
+}
+
+// prefersFreeAddress reports whether a request should get an address that no session has occupied.
+func (e *earlierRuns) prefersFreeAddress(r *request) bool {
+	return r.Session != "" && !e.rules.hasPolicy(r.key) && len(e.occupied) < min(len(e.members), maxOccupied)
+}
+
+// need records that a request is about to get some proxies. If one of them is new to the run, the
+// proxies that choose would return next are probed ahead.
+func (e *earlierRuns) need(proxies []*member, r *request, now time.Time) {
+	for _, p := range proxies {
+		first := e.recalled.need(p)
+		if first && r.Attempt == 0 { // Retries do not show that more requests will follow.
+			e.recalled.probeAhead(e.rules.query(r, p.candidate.Fallback), e.avoided(r, now), now)
+		}
+	}
+}
+
+// avoided returns the names of the proxies that choose passes over first.
+func (e *earlierRuns) avoided(r *request, now time.Time) []string {
+	switch a := e.adviceFor(r, now); {
+	case e.prefersFreeAddress(r):
+		return slices.Concat(a.refused, e.occupied)
+	case e.rules.rotates(r):
+		return slices.Concat(a.last, a.recent)
+	default:
+		return a.last
+	}
+}
+
+// waitForUnused returns the probe that a request should wait for instead of its result, which is
+// either chosen or refusal. Proxies come last while they are probed, so the first to pass would
+// otherwise get all concurrent requests.
+func (e *earlierRuns) waitForUnused(r *request, chosen []*member, refusal *NoMatch, w probeWait, now time.Time) probeWait {
+	var fallback bool
+	switch {
+	case refusal != nil && refusal.InCooldown > 0:
+		fallback = true
+	case refusal != nil:
+		return probeWait{}
+	case chosen[0].granted > 0:
+		fallback = chosen[0].candidate.Fallback
+	case !chosen[0].candidate.Fallback:
+		return probeWait{}
+	}
+
+	e.recalled.checkBanned()
+	return e.recalled.waitFor(r, fallback, w, now)
 }
 
 func (e *earlierRuns) adviceFor(r *request, now time.Time) advice {
@@ -183,14 +242,20 @@ func (e *earlierRuns) firstExcept(q index.Query[*member], now time.Time, lists .
 	if len(avoided) == 0 {
 		return nil
 	}
-	avoided = append(avoided, q.Exclude...)
-	slices.Sort(avoided)
-	q.Exclude = slices.Compact(avoided)
+	q = excluding(q, avoided)
 	free, _ := e.index.Choose(&q, nil, now)
 	if free == nil || free[0].mayBeDead() {
 		return nil
 	}
 	return &free[0].node
+}
+
+// excluding returns a query that also excludes the proxies with some names.
+func excluding(q index.Query[*member], names []string) index.Query[*member] {
+	q.Exclude = slices.Concat(q.Exclude, names)
+	slices.Sort(q.Exclude)
+	q.Exclude = slices.Compact(q.Exclude)
+	return q
 }
 
 // hasLost reports whether only an earlier run has found a proxy healthy, and its probe is late. A session then leaves it, and a request without

@@ -145,15 +145,56 @@ func TestLongRunUsesTheAddressesThatEarlierOnesWereRefused(t *testing.T) {
 
 func TestNewSessionOfARunPrefersAnAddressOfItsOwn(t *testing.T) {
 	inRunLoop(t, 4, func(l *runLoop) {
-		l.config.Policy = lease.Fastest{}
 		l.sites.Fetched("shop", "1", false, "0")
 		l.next()
 		var got []int
-		for _, name := range []string{"a", "b", "c", "d"} {
+		for _, name := range []string{"a", "b", "c"} {
 			got = append(got, l.take(lease.Request{Session: name}))
+			l.take(lease.Request{}) // These two turn the rotation back to the session's proxy.
+			l.take(lease.Request{})
 		}
-		if !slices.Equal(got, []int{1, 2, 3, 1}) {
-			l.Errorf("the sessions get %v", got)
+		slices.Sort(got)
+		if want := []int{1, 2, 3}; !slices.Equal(got, want) {
+			l.Errorf("the sessions get %v, want %v", got, want)
+		}
+	})
+}
+
+func TestNewSessionsOfARunFollowThePolicyOfTheUser(t *testing.T) {
+	for name, config := range map[string]lease.Config{
+		"store": {Policy: lease.Fastest{}},
+		"rule":  {Targets: []lease.Rule{{Name: "shop", Policy: lease.Fastest{}}}},
+	} {
+		inRunLoop(t, 0, func(l *runLoop) {
+			l.config = config
+			l.next()
+			for i := range 4 {
+				c := loopProxy(i)
+				c.Latency = time.Duration(i+1) * time.Second
+				l.Set(c)
+			}
+			for _, session := range []string{"a", "b", "c"} {
+				if got := l.take(lease.Request{Session: session}); got != 0 {
+					l.Errorf("policy of the %s: session %s gets proxy %d, want the fastest, 0", name, session, got)
+				}
+			}
+		})
+	}
+}
+
+func TestRotatingProxyGetsItsShareOfNewSessions(t *testing.T) {
+	inRunLoop(t, 10, func(l *runLoop) {
+		l.next()
+		rotating := loopProxy(0)
+		rotating.Endpoint.Rotating = true
+		l.Set(rotating)
+
+		load := make([]int, l.proxies)
+		for i := range 100 {
+			load[l.take(lease.Request{Session: strconv.Itoa(i)})]++
+		}
+		if load[0] != 10 {
+			l.Errorf("the rotating proxy gets %d of 100 sessions, want 10", load[0])
 		}
 	})
 }

@@ -37,6 +37,7 @@ type member struct {
 	known     bool                 // false once it was removed
 	mark      mark
 	unprobed  bool // it is stale, and there is no Config.Confirm
+	needed    bool // a request of a run with a command was about to get it
 	offered   bool // it is in waitQueue.offered
 	drawn     bool // front and random are newer than its leases and its penalty
 	open      timeline.Timeline[*held]

@@ -353,6 +353,11 @@ func (s *ruleSet) orderFor(r *request) *order {
 // rotates reports whether a request takes the default rotation of pages.
 func (s *ruleSet) rotates(r *request) bool { return s.spread != nil && s.orderFor(r) == s.spread }
 
+// hasPolicy reports whether the configuration or a rule names a policy for a target.
+func (s *ruleSet) hasPolicy(target targetKey) bool {
+	return s.spread == nil || s.of(target).Policy != nil
+}
+
 // query returns what a request asks of the index, among the regular or the fallback proxies.
 func (s *ruleSet) query(r *request, fallback bool) index.Query[*member] {
 	return index.Query[*member]{Selector: r.Selector, Target: r.key.String(), Exclude: r.Exclude, Count: r.count(), Order: s.orderFor(r), Fallback: fallback}

@@ -260,16 +260,20 @@ func (t *staleTable) probeAhead(r *request, fallback bool, recent int) {
 // ahead returns the keys of the stale proxies among the next n that are free for a request. The copy keeps the caller's request off the heap.
 func (t *staleTable) ahead(r request, fallback bool, n int) (keys []string) {
 	t.locked(func(now time.Time) {
-		var next []*member
-		q := t.rules.query(&r, fallback)
-		for q.Count = n; next == nil && q.Count > 0; q.Count /= 2 {
-			next, _ = t.index.Choose(&q, nil, now)
-		}
-		for _, p := range next {
+		for _, p := range t.nextFree(t.rules.query(&r, fallback), n, now) {
 			if p.check == nil && p.candidate.isStale() {
 				keys = append(keys, p.candidate.Key)
 			}
 		}
 	})
 	return keys
+}
+
+// nextFree returns up to n of the first free proxies of a query. The slice is valid until the index
+// chooses again.
+func (t *staleTable) nextFree(q index.Query[*member], n int, now time.Time) (next []*member) {
+	for q.Count = n; next == nil && q.Count > 0; q.Count /= 2 {
+		next, _ = t.index.Choose(&q, nil, now)
+	}
+	return next
 }
