@@ -31,7 +31,7 @@ import (
 func TestDataOfTenthRelease(t *testing.T) {
 	t.Parallel()
 	storedNetwork{"127.76.0.", "32129"}.checkData(t, "0.10.0")
-	t.Run("0.10.0 pools", checkStoredPools)
+	t.Run("0.10.0 pools", func(t *testing.T) { storedNetwork{"127.76.1.", "32129"}.checkPools(t, "0.10.0") })
 }
 
 // checkUnpaced checks that `pace: none` keeps a reported ban, and only hides the pace that was learned before.
@@ -65,24 +65,18 @@ func (p *place) replaceInManifests(pairs ...string) {
 // storedCloud is what Compute Engine had when the release ended.
 type storedCloud struct {
 	Written  time.Time
-	Dead     string // the machine whose successor was booting
+	Dead     string            // the machine whose successor was booting
+	Roles    map[string]string // how an exclusive fleet came by each machine, by name
 	Machines []struct {
 		Zone     string
 		Instance json.RawMessage
 	}
 }
 
-// checkStoredPools checks that the pool mending ends its repair with the successor that it has, and that the pool zoned grows outside
+// checkPools checks that the pool mending ends its repair with the successor that it has, and that the pool zoned grows outside
 // the zone that it avoids, although that is the emptiest and works again.
-func checkStoredPools(t *testing.T) {
-	p := newPlace(t)
-	testenv.Check(t, os.CopyFS(p.dir, os.DirFS("testdata/released-0.10.0/cloud")))
-	was := readStored[storedCloud](t, p.path("machines.json"))
-	redateState(t, p.path("fleet.db"), time.Since(was.Written))
-	cloud := was.restore(t, storedNetwork{"127.76.1.", "32129"})
-	api := httptest.NewServer(cloud)
-	t.Cleanup(api.Close)
-	p.replaceInManifests("TARGET", p.target.plain.URL+"/", "CLOUD", api.URL)
+func (n storedNetwork) checkPools(t *testing.T, version string) {
+	p, was, cloud := n.restoreCloud(t, "testdata/released-"+version+"/cloud")
 
 	p.start().awaitPhases(map[string]string{
 		"mending-us-central1-a-2": "Ready", "mending-us-central1-a-3": "Ready", "mending-us-central1-a-4": "Ready",
@@ -101,6 +95,20 @@ func checkStoredPools(t *testing.T) {
 	if diff := cmp.Diff([]string{"delete " + was.Dead, "create in us-central1-c"}, changes); diff != "" {
 		t.Errorf("the changes of machines (-want +got):\n%s", diff)
 	}
+}
+
+// restoreCloud copies a folder, and points its manifests to a backend with its machines.
+func (n storedNetwork) restoreCloud(t *testing.T, folder string) (*place, storedCloud, *gcptest.Server) {
+	p := newPlace(t)
+	testenv.Check(t, os.CopyFS(p.dir, os.DirFS(folder)))
+	was := readStored[storedCloud](t, p.path("machines.json"))
+	redateState(t, p.path("fleet.db"), time.Since(was.Written))
+
+	cloud := was.restore(t, n)
+	api := httptest.NewServer(cloud)
+	t.Cleanup(api.Close)
+	p.replaceInManifests("TARGET", p.target.plain.URL+"/", "CLOUD", api.URL)
+	return p, was, cloud
 }
 
 // restore returns a backend in which all machines run. All but the dead one have a proxy, and so has the next.

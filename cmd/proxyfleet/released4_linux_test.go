@@ -128,6 +128,8 @@ func (n storedNetwork) serveListOfRun(w http.ResponseWriter, r *http.Request) {
 		for _, user := range []string{"ann", "bob", "cy"} {
 			fmt.Fprintf(w, "%[2]s1,%[3]s,%[1]s,pass-%[1]s,%[1]s\n", user, n.prefix, n.port)
 		}
+	case "/loop":
+		n.writeListOfLoop(w)
 	default:
 		w.WriteHeader(http.StatusServiceUnavailable)
 	}
@@ -253,7 +255,7 @@ func (p *place) runCommand(flags []string) (api, gateway string) {
 func (was storedByFourth) restore(t *testing.T) (*place, time.Time) {
 	p, now := newPlace(t), time.Now()
 	testenv.Check(t, os.CopyFS(p.dir, os.DirFS(was.folder)))
-	caches, err := filepath.Glob(p.path("cache/proxyfleet/*"))
+	caches, err := filepath.Glob(p.path("cache/proxyfleet/*.leases.db"))
 	testenv.Check(t, err)
 	for _, path := range append(caches, p.path("fleet.leases.db")) {
 		log, err := boltlog.Open(boltlog.Config{Path: path})

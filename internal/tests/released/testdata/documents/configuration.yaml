@@ -39,3 +39,5 @@ byteLimits:
 - {bytes: 2GiB, per: day}
 # Added in 0.3.0.
 exitURL: https://ip.example.com/
+# Added in 0.11.0.
+exclusive: true
