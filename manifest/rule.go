@@ -80,9 +80,9 @@ func ruleFields(line string) (map[string]any, error) {
 	for rest := "name=" + line; rest != ""; rest = strings.TrimPrefix(rest, ",") {
 		var name, value string
 		name, rest, _ = strings.Cut(strings.TrimSpace(rest), "=")
-		isText := slices.Contains([]string{headerSign, redirectSign, textSign}, name)
+		isText := isSign(name)
 		value, rest = cutValue(rest, isText)
-		if err := checkSpelling(name, value, isText); err != nil {
+		if err := checkSpelling(name, value, rest); err != nil {
 			return nil, err
 		}
 		if name == "selector" {
@@ -100,6 +100,11 @@ func ruleFields(line string) (map[string]any, error) {
 		}
 	}
 	return fields, nil
+}
+
+// isSign reports whether a field is a block-page matcher whose value is a text.
+func isSign(field string) bool {
+	return slices.Contains([]string{headerSign, redirectSign, textSign}, field)
 }
 
 func addToSelector(fields map[string]any, pair string) error {

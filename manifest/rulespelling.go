@@ -16,11 +16,25 @@ var (
 	// unknownField matches any such word after a whole name, except for the scheme of a URL.
 	unknownField = regexp.MustCompile(`[.*].*,\s*[\w-]+\s*:([^/]|$)`)
 	quotedText   = regexp.MustCompile(`="(\\.|[^"\\])*"`)
+	// phrase matches words with only blanks between them, of which the first is no host or pattern.
+	phrase = regexp.MustCompile(`^[^.*,;:=\s]+\s[^,;:=]*$`)
 )
 
+// isFreeText reports whether the words of a value are no fields, whatever they are. That holds for
+// an attribute, and for a name such as "exchange rate api" if the rest of the line has the fields.
+func isFreeText(field, value, rest string) bool {
+	switch field {
+	case "selector":
+		return !strings.Contains(value, ",")
+	case "name":
+		return rest != "" && phrase.MatchString(value)
+	}
+	return isSign(field)
+}
+
 // checkSpelling refuses a value that has swallowed a field without an equals sign. The rule would not do what it says.
-func checkSpelling(field, value string, isText bool) error {
-	if isText || field == "selector" && !strings.Contains(value, ",") {
+func checkSpelling(field, value, rest string) error {
+	if isFreeText(field, value, rest) {
 		return nil
 	}
 	if right := rightSpelling(looseField, value); right != "" {

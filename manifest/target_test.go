@@ -112,6 +112,7 @@ func TestMisspeltFieldGetsTheRightSpelling(t *testing.T) {
 		"shop.test,maxperproxy:2,rate=1": "maxPerProxy=2", "shop.test,delay:1s": "interval=1s", "shop.test,pase:none": "FIELD=VALUE",
 		"shop.test,selector=country=DE,pace:none": "pace=none", "shop.test,selector:country:DE": "selector=country=DE",
 		"shop.test,blockedHeader:X-Block: yes": "blockedHeader=X-Block: yes", "shop.test:pace:none": "pace=none",
+		"shop pace none": "pace=none", "shop.test pace none,rate=1": "pace=none", "shop pace:none,rate=1": "pace=none",
 	} {
 		if _, _, err := manifest.ParseRule(line); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%s: got %v, want %s", line, err, want)
@@ -127,6 +128,15 @@ func TestTextThatResemblesAFieldStaysValid(t *testing.T) {
 	} {
 		if _, warning, err := manifest.ParseRule(line + ",rate=1"); err != nil || strings.Contains(warning, "equals sign") != warns {
 			t.Errorf("%s: got %q, %v", line, warning, err)
+		}
+	}
+}
+
+func TestNameMayHaveTheWordOfAField(t *testing.T) {
+	for _, name := range []string{"exchange rate api", "privacy policy pages", "flight delay feed v1.2", "Word Count 2"} {
+		want := lease.Rule{Name: name, Rate: 1}
+		if got, _, err := manifest.ParseRule(name + ",rate=1"); got != want {
+			t.Errorf("%s: got the name %q and the rate %v (%v), want the whole name and 1", name, got.Name, got.Rate, err)
 		}
 	}
 }
