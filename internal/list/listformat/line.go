@@ -38,6 +38,9 @@ func parseAddress(s string) (fields, error) {
 	if (errors.Is(err, errAmbiguous) || mayHoldSeveral(f.username) || mayHoldSeveral(f.password)) && holdsSeveral(s) {
 		return fields{}, errOneLine
 	}
+	if f.swallowsPrefix(s) {
+		return fields{}, errPrefix
+	}
 	return f, err
 }
 
