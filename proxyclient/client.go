@@ -36,6 +36,7 @@ type Config struct {
 	// Proxies are URLs such as http://user:password@host:3128 or socks5h://host:1080. The forms host:port and
 	// host:port:user:password mean http. They may be the lines of a list file: comments, titles, headers, Markdown fences, SOCKS4
 	// entries, blank elements and repetitions are skipped. A malformed proxy is an error, unless its element also has a valid one.
+	// A typing error can make a proxy look like a title, so check [Client.Skipped].
 	Proxies []string
 	// Rotating marks the proxies as endpoints of a vendor, with many exits each. Defaults to false.
 	Rotating bool
@@ -64,12 +65,14 @@ type Client struct {
 	*http.Client
 	service   *service.Service
 	transport *leasehttp.Transport
+	skipped   error
 }
 
 // New starts to probe the proxies, and returns when a crawl can start. If no proxy works, its error says why; see
 // [service.Service.WaitForProxies]. No error has a login. The context bounds only the call. The caller must call [Client.Close].
 func New(ctx context.Context, c Config) (*Client, error) {
-	if err := c.validate(); err != nil {
+	skipped, problems := c.checkList()
+	if err := errors.Join(append(problems, c.validateSettings())...); err != nil {
 		return nil, fmt.Errorf("proxyclient: %w", err)
 	}
 	s, err := service.Start(ctx, service.Config{
@@ -90,8 +93,13 @@ func New(ctx context.Context, c Config) (*Client, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("proxyclient: %w", err), s.Close())
 	}
-	return &Client{Client: &http.Client{Transport: transport}, service: s, transport: transport}, nil
+	return &Client{Client: &http.Client{Transport: transport}, service: s, transport: transport, skipped: errors.Join(skipped...)}, nil
 }
+
+// Skipped returns an error for each line of [Config.Proxies] that gave no proxy, joined by
+// [errors.Join], or nil. Comments, blank lines, CSV headers and repetitions do not count. Each error
+// has the index, the line number and the cause. None quotes its line, which may hold a password.
+func (c *Client) Skipped() error { return c.skipped }
 
 // Service returns the fleet of the client, for its counts, findings and status page. The client closes it.
 func (c *Client) Service() *service.Service { return c.service }
@@ -111,8 +119,8 @@ func (c Config) documents() service.Documents {
 	return d
 }
 
-func (c Config) validate() error {
-	problems := c.listProblems()
+func (c Config) validateSettings() error {
+	var problems []error
 	if e, ok := errors.AsType[*proxy.FieldError](proxy.ValidateHealthCheck("", proxy.HealthCheck{URL: c.ProbeURL})); ok {
 		problems = append(problems, fmt.Errorf("field ProbeURL: %s", e.Problem))
 	}

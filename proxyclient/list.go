@@ -23,29 +23,32 @@ func (c Config) list() string {
 	return text
 }
 
-// listProblems refuses a malformed proxy, which a list in a file would skip with a warning: a client may have no log. An element that
-// also has a valid proxy is a whole list, and is read like a file.
-func (c Config) listProblems() (problems []error) {
+// checkList returns the skipped lines, and the problems for which the list is refused. A malformed
+// proxy is such a problem, although a file would skip it with a warning: a client may have no log.
+// An element that also has a valid proxy is a whole list, and is read like a file.
+func (c Config) checkList() (skipped, problems []error) {
 	list := c.list()
 	if strings.TrimSpace(list) == "" {
-		return []error{errors.New("field Proxies: is empty: add URLs such as http://user:password@host:3128")}
+		return nil, []error{errors.New("field Proxies: is empty: add URLs such as http://user:password@host:3128")}
 	}
 	elements, err := c.scan(list)
-	for i, e := range elements {
+	for _, e := range elements {
+		skipped = append(skipped, e.skipped...)
 		if e.problem != nil && !e.hasProxy && len(problems) < maxProblems {
-			problems = append(problems, fmt.Errorf("field Proxies[%d]: %w", i, e.problem))
+			problems = append(problems, e.problem)
 		}
 	}
 	if err != nil && (len(problems) == 0 || listformat.Foreign([]byte(list)) != nil) {
-		return []error{fmt.Errorf("field Proxies: %w", err)}
+		return nil, []error{fmt.Errorf("field Proxies: %w", err)}
 	}
-	return problems
+	return skipped, problems
 }
 
 // element is what one of [Config.Proxies] holds.
 type element struct {
 	hasProxy bool
 	problem  error // of its first malformed line
+	skipped  []error
 }
 
 // scan reads the elements as one list, because a header or JSON spans several.
@@ -60,6 +63,12 @@ func (c Config) scan(list string) ([]element, error) {
 		after, _ := slices.BinarySearch(starts, line+1)
 		return after - 1
 	}
+	locate := func(line int, err error) error {
+		i := indexOf(line)
+		line = i + 1 + line - starts[i] // elements may have kept their line breaks
+		return fmt.Errorf("field Proxies[%d]: line %d: %w", i, line, err)
+	}
+
 	scanner := listformat.Scanner{
 		Add: func(l listformat.Line, e *listformat.Entry) error {
 			err := proxy.Validate(proxy.Spec{Mode: proxy.External, Endpoint: &e.Endpoint, Attributes: e.Attributes})
@@ -68,10 +77,13 @@ func (c Config) scan(list string) ([]element, error) {
 			}
 			return err
 		},
+		Skipped: func(line int, err error) {
+			e := &elements[indexOf(line)]
+			e.skipped = append(e.skipped, locate(line, err))
+		},
 		Malformed: func(line int, err error) {
 			if i := indexOf(line); elements[i].problem == nil {
-				line = i + 1 + line - starts[i] // elements may have kept their line breaks
-				elements[i].problem = fmt.Errorf("line %d: %w", line, err)
+				elements[i].problem = locate(line, err)
 			}
 		},
 		Warn: func(int, error) {},

@@ -72,3 +72,31 @@ func TestWholeListInOneElementIsReadLikeAFile(t *testing.T) {
 	w := world.New(t)
 	open(t, w, "127.0.0.1:99999\n"+w.StartProxy(world.ProxyConfig{}).URL)
 }
+
+func TestCallerSeesEachSkippedLine(t *testing.T) {
+	w := world.New(t)
+	lines := []string{w.StartProxy(world.ProxyConfig{}).URL, "127.0.0. 7:8080", "$PROXY_2", "127.0.0. 7:8080:bob:hunter2", "My proxies"}
+	for range 20 {
+		lines = append(lines, "socks4://bob:hunter2@127.0.0.1:1")
+	}
+
+	for _, proxies := range [][]string{lines, {strings.Join(lines, "\n")}} {
+		got := fmt.Sprint(open(t, w, proxies...).Skipped())
+		for i := 1; i < len(lines); i++ {
+			if want := fmt.Sprintf("Proxies[%d]: line %d:", min(i, len(proxies)-1), i+1); !strings.Contains(got, want) {
+				t.Errorf("got %s, want %s", got, want)
+			}
+		}
+		if strings.Contains(got, "hunter2") {
+			t.Errorf("got a password: %s", got)
+		}
+	}
+}
+
+func TestCommentsAndRepetitionsDoNotCountAsSkipped(t *testing.T) {
+	w := world.New(t)
+	url := w.StartProxy(world.ProxyConfig{}).URL
+	if err := open(t, w, "# the office", "", "proxy,country", url+",DE", url+",DE").Skipped(); err != nil {
+		t.Errorf("got %v, want nil", err)
+	}
+}

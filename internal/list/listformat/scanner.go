@@ -35,6 +35,8 @@ type Scanner struct {
 	Add func(Line, *Entry) error
 	// Warn gets each warning, with line 0 if it concerns the whole list. Required like Add.
 	Warn func(line int, err error)
+	// Skipped gets each line that gives no entry, apart from comments, headers and settings. It may be nil.
+	Skipped func(line int, err error)
 	// Malformed gets each skipped line that seems meant as a proxy: no title, fence or SOCKS4 entry. It may be nil.
 	Malformed func(line int, err error)
 
@@ -154,6 +156,9 @@ func (s *scan) read(l Line) {
 	}
 	if s.others++; s.firstErr == nil {
 		s.firstErr = fmt.Errorf("line %d: %w", l.Number, err)
+	}
+	if s.Skipped != nil {
+		s.Skipped(l.Number, err)
 	}
 	if n, ok := errors.AsType[note](err); ok {
 		s.count(l, n)
