@@ -4,6 +4,7 @@ package command
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -70,6 +71,55 @@ func TestRunCountsWhatAFilterListDenies(t *testing.T) {
 	cancel()
 	<-code
 	for _, part := range []string{filters, "denied requests: 3", "2 to ads.test", "1 to www.ads.test"} {
+		if strings.Count(stderr.String(), part) != 1 {
+			t.Errorf("want %q once:\n%s", part, &stderr)
+		}
+	}
+}
+
+func TestOwnServiceInNoProxyReachesNoProxy(t *testing.T) {
+	testenv.Long(t)
+	t.Setenv("HOME", t.TempDir())
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	t.Setenv("NO_PROXY", "search")
+	var stdout, stderr, seen double.Log
+	vendor := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { fmt.Fprintln(&seen, strings.ToLower(r.Host)) }))
+	defer vendor.Close()
+	list := filepath.Join(t.TempDir(), "proxies.txt")
+	replaceFile(t, list, vendor.URL+"\n")
+
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	code := make(chan int)
+	go func() {
+		code <- Program{}.Run(ctx, []string{"run", "--proxies", list, "--proxies-probe-url", "http://probe.test/", "--",
+			"sh", "-c", `echo "$http_proxy"; exec tail -f /dev/null`}, &stdout, &stderr)
+	}()
+	poll.Until(t, "the command prints its proxy", func() bool { return strings.HasSuffix(stdout.String(), "\n") })
+	gateway, err := url.Parse(strings.TrimSpace(stdout.String()))
+	testenv.Check(t, err)
+
+	client := http.Client{Transport: &http.Transport{Proxy: http.ProxyURL(gateway), DisableKeepAlives: true}}
+	for address, want := range map[string]string{
+		"http://search:9200/": "Forbidden", "http://SEARCH./": "Forbidden", "https://search/": "Forbidden", "http://wiki.internal/": "OK",
+	} {
+		resp, err := client.Post(address, "text/plain", strings.NewReader("item"))
+		got := fmt.Sprint(err)
+		if err == nil {
+			got = resp.Status
+			resp.Body.Close()
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("%s: got %s, want %s", address, got, want)
+		}
+	}
+	cancel()
+	<-code
+
+	if strings.Contains(seen.String(), "search") {
+		t.Errorf("the proxy has seen the service:\n%s", &seen)
+	}
+	for _, part := range []string{"--direct search", "--direct wiki.internal", "3 to search"} {
 		if strings.Count(stderr.String(), part) != 1 {
 			t.Errorf("want %q once:\n%s", part, &stderr)
 		}

@@ -43,6 +43,7 @@ func (c *commandRun) openEntrance() error {
 		config.Ports[i].Listener = watchedListener{p.Listener, &c.used}
 	}
 	direct := c.options.directHosts()
+	config.CheckName = newPrivateNames(inherited, direct, c.say).check
 	if found := inherited.Exemptions(direct); len(found) > 0 {
 		c.say("ignoring %s: --direct names the hosts that need no proxy", strings.Join(found, " and "))
 	}

@@ -41,20 +41,31 @@ func (g *Gateway) checkAddress(hostPort string) (address, error) {
 		return a, g.rejectMetadata(destination.Canonical(host))
 	}
 	if g.denies(host) && !a.isControl() {
-		return a, g.rejectDenied(host)
+		return a, g.rejectDenied(host, host+" is on the deny list of the gateway")
 	}
 	if ip, err := netip.ParseAddr(host); err == nil && ip.Zone() == "" {
 		return a, g.checkIP(destination.Embedded(ip), a.port)
 	}
+	return a, g.checkName(a)
+}
+
+// checkName is checkAddress for a host that is no IP address.
+func (g *Gateway) checkName(a address) error {
 	switch {
-	case !destination.IsName(host):
-		return a, badRequest("the destination %.80q is neither an address nor a host name in ASCII", host)
-	case endsInNumber(host):
-		return a, prohibited("%s is an address in an unusual form: write it as four decimal numbers", host)
+	case !destination.IsName(a.host):
+		return badRequest("the destination %.80q is neither an address nor a host name in ASCII", a.host)
+	case endsInNumber(a.host):
+		return prohibited("%s is an address in an unusual form: write it as four decimal numbers", a.host)
 	case a.isControl() && a.port != 80:
-		return a, badRequest("%s answers at port 80 only: use http://%[1]s/", controlHost)
+		return badRequest("%s answers at port 80 only: use http://%[1]s/", controlHost)
+	case a.isControl(), g.cfg.CheckName == nil:
+		return nil
 	}
-	return a, nil
+
+	if err := g.cfg.CheckName(destination.Canonical(a.host)); err != nil {
+		return g.rejectDenied(a.host, err.Error())
+	}
+	return nil
 }
 
 func (g *Gateway) rejectMetadata(host string) error {

@@ -76,8 +76,12 @@ type Config struct {
 	Deny []string
 	// DenyLists deny further hosts; see [ReadDenyList]. An exception in one list holds for all lists, but not for Deny. Defaults to none.
 	DenyLists []DenyList
-	// OnDeny is called, concurrently, with the host of each tunnel or request that Deny or DenyLists reject. Defaults to none.
+	// OnDeny is called, concurrently, with the host of each tunnel or request that Deny, DenyLists or CheckName reject. Defaults to none.
 	OnDeny func(host string)
+	// CheckName is called, concurrently, for each tunnel or request to a host name that the gateway
+	// would accept. The name is in lower case and has no final dot. An error denies the request as Deny
+	// does, and the client gets its text. Defaults to accepting all names.
+	CheckName func(name string) error
 	// LogURLs adds the URL of each request to AccessLog. Its query may hold secrets. Defaults to false.
 	LogURLs bool
 	// Inspect lists the hosts for which the gateway ends TLS, and treats each request like a plain one: names, suffixes such as

@@ -108,9 +108,9 @@ func (g *Gateway) denies(host string) bool {
 	return g.denied.Has(host) || slices.ContainsFunc(g.cfg.DenyLists, listed) && !slices.ContainsFunc(g.cfg.DenyLists, excepted)
 }
 
-func (g *Gateway) rejectDenied(host string) error {
+func (g *Gateway) rejectDenied(host, reason string) error {
 	if g.cfg.OnDeny != nil {
 		g.cfg.OnDeny(destination.Canonical(host))
 	}
-	return &refusal{status: http.StatusForbidden, kind: "http_request_denied", text: host + " is on the deny list of the gateway"}
+	return &refusal{status: http.StatusForbidden, kind: "http_request_denied", text: reason}
 }

@@ -1,6 +1,7 @@
 package child
 
 import (
+	"net"
 	"net/url"
 	"slices"
 	"strings"
@@ -32,12 +33,33 @@ func (e Environment) Exemptions(direct destination.Set) (found []string) {
 	kept := noProxy(direct)
 	other := func(host string) bool { return !slices.Contains(kept, host) }
 	for _, variable := range e {
-		name, value, _ := strings.Cut(variable, "=")
-		if strings.EqualFold(name, "no_proxy") && slices.ContainsFunc(strings.Fields(strings.ReplaceAll(value, ",", " ")), other) {
+		if slices.ContainsFunc(noProxyEntries(variable), other) {
 			found = append(found, variable)
 		}
 	}
 	return found
+}
+
+// ExemptHosts returns the entries of no_proxy, in canonical form and without their ports.
+func (e Environment) ExemptHosts() (hosts []string) {
+	for _, variable := range e {
+		for _, entry := range noProxyEntries(variable) {
+			if host, _, err := net.SplitHostPort(entry); err == nil {
+				entry = host
+			}
+			hosts = append(hosts, destination.Canonical(entry))
+		}
+	}
+	return hosts
+}
+
+// noProxyEntries returns the entries of NAME=VALUE if the name is any spelling of no_proxy.
+func noProxyEntries(variable string) []string {
+	name, value, _ := strings.Cut(variable, "=")
+	if !strings.EqualFold(name, "no_proxy") {
+		return nil
+	}
+	return strings.Fields(strings.ReplaceAll(value, ",", " "))
 }
 
 // WithProxy returns the environment in which all requests go to a proxy, except those for the direct hosts.
