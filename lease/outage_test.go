@@ -48,3 +48,21 @@ func TestProbesOnlyWhileRequestsWaitInAnOutage(t *testing.T) {
 		expect(time.Minute, 0)
 	})
 }
+
+func TestProxyIsAwaitedWhileAMatchingRequestWaits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		shop := map[string]string{"source": "shop"}
+		m := newMemory(t, lease.Config{}, lease.Candidate{Key: "matching", Attributes: shop}, lease.Candidate{Key: "other"})
+		crawler{t, m}.waits(t.Context(), lease.Request{Selector: shop, Wait: time.Second})
+		for key, want := range map[string]bool{"matching": true, "other": false, "unknown": false} {
+			if got := m.Awaited(key); got != want {
+				t.Errorf("Awaited(%q) = %v, want %v", key, got, want)
+			}
+		}
+
+		time.Sleep(2 * time.Second)
+		if m.Awaited("matching") {
+			t.Error("the proxy is awaited after the wait has ended")
+		}
+	})
+}

@@ -35,6 +35,23 @@ func (m *Memory) Offered(key string) bool {
 	return p != nil && p.known && p.candidate.Healthy
 }
 
+// Awaited reports whether a request waits for a lease, and its selector matches a proxy.
+func (m *Memory) Awaited(key string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	p := m.members[key]
+	if p == nil || !p.known {
+		return false
+	}
+
+	for q := range m.waiting.requests {
+		if p.node.Matches(q.head().request.Selector) {
+			return true
+		}
+	}
+	return false
+}
+
 // Active returns the number of open leases of a proxy.
 func (m *Memory) Active(key string) int {
 	m.mu.Lock()

@@ -104,15 +104,24 @@ func (c *content) parse(source proxy.Key, s Spec) (_ *list, err error) {
 	return l, nil
 }
 
+// addsTo reports whether a list has a proxy or a password that the last one lacks.
+func (l *list) addsTo(last *list) bool {
+	known := make(map[[2]string]bool, len(last.entries))
+	for _, e := range last.entries {
+		known[[2]string{e.Name, e.Password}] = true
+	}
+	return slices.ContainsFunc(l.entries, func(e listformat.Named) bool { return !known[[2]string{e.Name, e.Password}] })
+}
+
 // checkAgainst returns why a list looks like an accident beside the last one and its length, or nil. A list from another place
 // is the operator's choice: refusing it would keep the traffic on proxies that nothing names any more.
-func (l *list) checkAgainst(had int, last *list, s Spec, allowDelete int) error {
+func (l *list) checkAgainst(had int, last *list, s Spec, allowDelete int, mayShrink bool) error {
 	lost := max(1, had-len(l.entries))
 	remedy := fmt.Sprintf("if that is intended, set spec.allowDelete or --allow-delete to %d", lost)
 	switch {
 	case had == 0, l.place != last.place, lost <= max(s.AllowDelete, allowDelete):
 		return nil
-	case 2*len(l.entries) < had:
+	case 2*len(l.entries) < had && !mayShrink:
 		return fmt.Errorf("the list has shrunk from %d entries to %d: %s", had, len(l.entries), remedy)
 	case s.SecretRef == nil && l.lastPage.CutOff(last.lastPage.Text):
 		return fmt.Errorf("the list looks cut off in its last line: %s", remedy)

@@ -37,6 +37,7 @@ type follower struct {
 	restoreDue  time.Time // of the next attempt
 	inherited   Status    // of the previous leader; it stands for the list until there is one
 	unsaved     unsaved
+	liveness    liveness
 	allowDelete int
 	due         time.Time
 	retry       time.Duration
@@ -57,6 +58,7 @@ func (f *follower) follow(ctx context.Context, spec Spec) {
 	if !f.restored && f.list == nil && !time.Now().Before(f.restoreDue) {
 		f.restoreSaved(ctx, spec)
 	}
+	f.observeHealth(ctx)
 	f.readIfDue(ctx, spec)
 	if u := f.unsaved; u.content != nil && !time.Now().Before(u.due) {
 		_ = f.save(ctx, u.content) // a failure is in f.unsaved
@@ -88,6 +90,7 @@ func (f *follower) dissolve(ctx context.Context) bool {
 		f.records.want(nil, Template{})
 	}
 	f.list, f.origin, f.inherited, f.unsaved = nil, nil, Status{}, unsaved{}
+	f.liveness = liveness{}
 	err := f.records.sync(ctx)
 	if !f.saved.shared {
 		err = errors.Join(err, f.saved.remove(ctx))
@@ -97,7 +100,21 @@ func (f *follower) dissolve(ctx context.Context) bool {
 	return ctx.Err() == nil && f.report(err).Leaving == 0 && err == nil
 }
 
-// readIfDue reads the list when its time has come, and when the spec or a Secret has changed.
+// observeHealth updates the liveness of the list in use, once the lease store knows its entries.
+func (f *follower) observeHealth(ctx context.Context) {
+	if f.list != nil && f.cfg.Ready(ctx) == nil {
+		f.liveness.observe(f.records.anyReady())
+	}
+}
+
+// needsEarlyRead reports whether requests wait for a dead list that may be downloaded now. Vendors
+// may bill or limit downloads, so an interval that the user has set and a vendor's wait both hold.
+func (f *follower) needsEarlyRead(spec Spec) bool {
+	return spec.downloads() && spec.Refresh == 0 && f.download == nil && f.liveness.allowsEarlyRead() && f.records.awaited()
+}
+
+// readIfDue reads the list when its time has come, when the spec or a Secret has changed, and when
+// requests wait for a dead list.
 func (f *follower) readIfDue(ctx context.Context, spec Spec) {
 	o, err := resolve(ctx, f.cfg.Sources, f.key.Namespace, spec)
 	if err != nil {
@@ -105,7 +122,8 @@ func (f *follower) readIfDue(ctx context.Context, spec Spec) {
 		return
 	}
 	changed := !reflect.DeepEqual(o, f.origin)
-	if !f.reload.Swap(false) && !changed && time.Now().Before(f.due) {
+	early := !f.reload.Swap(false) && !changed && time.Now().Before(f.due)
+	if early && !f.needsEarlyRead(spec) {
 		return
 	}
 	if changed {
@@ -117,6 +135,7 @@ func (f *follower) readIfDue(ctx context.Context, spec Spec) {
 	}
 	wait := f.settle(f.read(ctx), spec.refresh())
 	f.due = time.Now().Add(wait)
+	f.liveness.noteRead(early)
 }
 
 // settle records the result of a read, and returns the time until the next one.
@@ -145,6 +164,7 @@ func (f *follower) read(ctx context.Context) error {
 		f.download = newDownload(f.origin.vendor())
 	}
 	c, err := f.origin.read(ctx, f.download, last.validators)
+	f.observeHealth(ctx) // a download may take minutes
 	if errors.Is(err, errNotModified) {
 		if last.time = time.Now(); c != nil {
 			last.validators = c.validators
@@ -153,15 +173,25 @@ func (f *follower) read(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
+	return f.adopt(ctx, c, last)
+}
+
+// adopt makes changed content the list in use, unless it looks like an accident.
+func (f *follower) adopt(ctx context.Context, c *content, last *list) error {
+	spec := f.origin.Spec
 	next, err := c.parse(f.key, spec)
 	if err != nil {
 		return err
 	}
-	if err := f.check(next); err != nil {
+	replacesDead := spec.downloads() && f.liveness.isDead() && next.addsTo(last)
+	if err := f.check(next, replacesDead); err != nil {
 		return err
 	}
 	if err := f.save(ctx, c); err != nil {
 		return err
+	}
+	if replacesDead {
+		f.liveness.noteReplacement()
 	}
 	f.list = next
 	f.records.want(next.entries, spec.Template)
@@ -170,15 +200,15 @@ func (f *follower) read(ctx context.Context) error {
 }
 
 // check returns why a list looks like an accident, or nil. If only the length of the last one is known, a refused list still
-// provides the credentials that it has.
-func (f *follower) check(next *list) error {
+// provides the credentials that it has. The replacement of a dead list may have any length.
+func (f *follower) check(next *list, replacesDead bool) error {
 	if page := next.lastPage; !f.origin.downloads() && page.Paging.Partial(page.Items, 1) { // a download has made this check, with its headers
 		return fmt.Errorf("the list %w", listformat.ErrPartial)
 	}
 	if f.list != nil {
-		return next.checkAgainst(len(f.list.entries), f.list, f.origin.Spec, f.allowDelete)
+		return next.checkAgainst(len(f.list.entries), f.list, f.origin.Spec, f.allowDelete, replacesDead)
 	}
-	err := next.checkAgainst(f.inherited.Entries, &list{place: next.place}, f.origin.Spec, f.allowDelete)
+	err := next.checkAgainst(f.inherited.Entries, &list{place: next.place}, f.origin.Spec, f.allowDelete, false)
 	if err != nil {
 		f.records.provideLogins(next.entries)
 	}

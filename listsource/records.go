@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"math/rand/v2"
 	"reflect"
 	"slices"
 	"strings"
@@ -21,6 +22,8 @@ const (
 	overlap = time.Minute
 	// repairInterval is the time between two comparisons of an unchanged list with the store.
 	repairInterval = time.Minute
+	// awaitedSample is how many entries a pass compares with the waiting requests.
+	awaitedSample = 256
 )
 
 // records keeps the proxies of one source equal to its list.
@@ -65,6 +68,27 @@ func (r *records) ready() (n int) {
 		}
 	}
 	return n
+}
+
+func (r *records) anyReady() bool {
+	return slices.ContainsFunc(r.wanted, func(e listformat.Named) bool { return r.cfg.Leases.Offered(r.key(e.Name).String()) })
+}
+
+// awaited reports whether a request waits that an entry could serve. For a long list, each call
+// takes another evenly spread sample.
+func (r *records) awaited() bool {
+	leases, ok := r.cfg.Leases.(waitingLeases)
+	if !ok {
+		return false
+	}
+
+	step := len(r.wanted)/awaitedSample + 1
+	for i := rand.IntN(step); i < len(r.wanted); i += step {
+		if leases.Awaited(r.key(r.wanted[i].Name).String()) {
+			return true
+		}
+	}
+	return false
 }
 
 // sync makes the writes that are due, and returns the first failure.

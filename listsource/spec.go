@@ -9,6 +9,8 @@
 //     with a login of their own, because the saved list no longer has it.
 //   - The entries of a removed source drain at once, and no deletion limit applies.
 //   - A list from another file, Secret, host or path is not compared with the last one, so it may be shorter.
+//   - A downloaded list is dead after 5 s without a healthy entry, or after 30 s if it has had none since the start. The backoff of
+//     its early downloads ends when a new list works, or when the list works at a scheduled download.
 //   - SIGHUP, and an edit of the source or its Secrets, cause a read at once.
 //   - Requests honour HTTPS_PROXY. For a list of one page they are conditional, by ETag or Last-Modified.
 //   - A redirect from http to https on the same host and the default ports keeps the key.
@@ -47,7 +49,7 @@ type Spec struct {
 	SecretRef *proxy.SecretKeyRef `json:"secretRef,omitempty"`
 	// Header is sent with each request. Defaults to none.
 	Header *Header `json:"header,omitempty"`
-	// Refresh is the time between two reads, at least 1s. Defaults to 10s for a file, otherwise 10m.
+	// Refresh is the time between two reads, at least 1s. Defaults to 10s for a file, otherwise 10m, or less while requests wait for a dead list.
 	Refresh proxy.Duration `json:"refresh,omitempty"`
 	// Scheme applies to entries without a scheme. Defaults to http.
 	Scheme proxy.Scheme `json:"scheme,omitempty"`

@@ -61,9 +61,18 @@ type Proxies interface {
 }
 
 // Leases is the part of a lease store that a drain needs; *lease.Memory implements it. A key is namespace/name.
+//
+// If it also has the method Awaited of *lease.Memory, a list without a healthy entry is downloaded
+// early while requests wait for it.
 type Leases interface {
 	// Offered reports whether a proxy can get new leases.
 	Offered(key string) bool
 	// Active returns the number of its open leases.
 	Active(key string) int
+}
+
+// waitingLeases is the optional part of [Leases].
+type waitingLeases interface {
+	// Awaited reports whether a request waits that a proxy could serve.
+	Awaited(key string) bool
 }
