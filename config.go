@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"net"
 	"regexp"
 	"slices"
 	"time"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/internal/custom/stuck"
+	"github.com/proxyfleet/fleet/internal/network/dial"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
@@ -126,7 +128,7 @@ func (c Config) withDefaults() Config {
 	if c.TracerProvider == nil {
 		c.TracerProvider = noop.NewTracerProvider()
 	}
-	c.Health.Prober = cmp.Or[Prober](c.Prober, c.Health.Prober, health.HTTPProber{})
+	c.Health.Prober = cmp.Or[Prober](c.Prober, c.Health.Prober, health.HTTPProber{Dialer: dial.NewNameCache(&net.Dialer{KeepAlive: -1})})
 	c.Lease.RandomStart = true
 	c.Lease.Policy = cmp.Or(c.LeasePolicy, c.Lease.Policy)
 	if c.Health.Logger == nil {

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"net"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -14,6 +15,7 @@ import (
 	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/internal/network/authority"
 	"github.com/proxyfleet/fleet/internal/network/destination"
+	"github.com/proxyfleet/fleet/internal/network/dial"
 )
 
 // inspectFlags are the flags for the HTTPS requests that the gateway sends itself.
@@ -107,8 +109,9 @@ func (f *inspectFlags) configure(c *gateway.Config, defaultCA func() (tls.Certif
 // prober returns a prober that trusts the sites that the gateway trusts, because a vendor may sign all HTTPS itself. A run with a
 // command completes those roots after it has made the service.
 func (s *gatewayServer) prober() health.Prober {
+	dialer := dial.NewNameCache(&net.Dialer{KeepAlive: -1})
 	return health.ProberFunc(func(ctx context.Context, t health.Target) health.Result {
-		return health.HTTPProber{Roots: s.config.SiteRoots}.Probe(ctx, t)
+		return health.HTTPProber{Roots: s.config.SiteRoots, Dialer: dialer}.Probe(ctx, t)
 	})
 }
 

@@ -18,6 +18,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 
 	"github.com/proxyfleet/fleet/auth"
+	"github.com/proxyfleet/fleet/internal/network/dial"
 	"github.com/proxyfleet/fleet/internal/network/forward"
 	"github.com/proxyfleet/fleet/internal/request/route"
 	"github.com/proxyfleet/fleet/lease"
@@ -67,7 +68,8 @@ type Config struct {
 	Timeout time.Duration
 	// Drain is how long tunnels and requests may continue after the context of [Gateway.Run] has ended. Defaults to 0.
 	Drain time.Duration
-	// DialContext connects to proxies. Defaults to that of a [net.Dialer].
+	// DialContext connects to proxies. It gets their names unresolved. Defaults to a [net.Dialer]
+	// that reuses each DNS answer for 5 seconds.
 	DialContext func(ctx context.Context, network, address string) (net.Conn, error)
 	// ProxyRoots verify proxies with the scheme https. An endpoint's own CA replaces them. Defaults to the roots of the system.
 	ProxyRoots *x509.CertPool
@@ -134,7 +136,7 @@ type Port struct {
 func (c Config) withDefaults() Config {
 	c.MaxConnections = cmp.Or(c.MaxConnections, DefaultMaxConnections)
 	if c.DialContext == nil {
-		c.DialContext = (&net.Dialer{KeepAlive: -1}).DialContext // the idle limit ends dead connections
+		c.DialContext = dial.NewNameCache(&net.Dialer{KeepAlive: -1}).DialContext // the idle limit ends dead connections
 	}
 	if c.Recorder == nil {
 		c.Recorder = nopRecorder{}

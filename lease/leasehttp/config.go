@@ -12,6 +12,7 @@ import (
 
 	"go.opentelemetry.io/otel/trace"
 
+	"github.com/proxyfleet/fleet/internal/network/dial"
 	"github.com/proxyfleet/fleet/internal/request/route"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/traffic"
@@ -53,7 +54,8 @@ type Config struct {
 	Reuse Reuse
 	// Base has the settings of connections: certificates, headers for the proxy, how to dial, HTTP/2 and so on. Each connection uses
 	// a clone, which shares no TLS sessions; Base itself is not used, nor is its Proxy. Defaults to 10 seconds for dialling and
-	// for each TLS handshake, and HTTP/2 where the target speaks it.
+	// for each TLS handshake, and HTTP/2 where the target speaks it. A DialContext gets the names of proxies unresolved; without one,
+	// each DNS answer is reused for 5 seconds.
 	Base *http.Transport
 	// TLSTransport returns a new transport for https requests through a leased proxy, for clients with their own TLS. Requests for
 	// http URLs, and the way to the proxy, keep the settings of Base. It is called concurrently. Defaults to a clone of Base.
@@ -101,7 +103,7 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Base.DialContext == nil {
 		c.Base = c.Base.Clone()
-		c.Base.DialContext = (&net.Dialer{Timeout: 10 * time.Second}).DialContext
+		c.Base.DialContext = dial.NewNameCache(&net.Dialer{Timeout: 10 * time.Second}).DialContext
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)

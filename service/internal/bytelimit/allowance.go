@@ -171,7 +171,7 @@ func receipt(limited map[traffic.Key]allowance) traffic.Receipt {
 // [health.HTTPProber].
 func (l *Limiter) Prober(next health.Prober) health.Prober {
 	if next == nil {
-		next = health.HTTPProber{}
+		next = health.HTTPProber{Dialer: dial.NewNameCache(&net.Dialer{KeepAlive: -1})}
 	}
 	return health.ProberFunc(func(ctx context.Context, t health.Target) health.Result {
 		a, limited := l.allowanceOf(t.Key, "")

@@ -1,0 +1,145 @@
+package dial
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"net/netip"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/recent"
+)
+
+const (
+	// nameLife is for how long the addresses of a name are reused. Package net does not tell the
+	// TTL, and vendors move their names within a minute.
+	nameLife = 5 * time.Second
+	// addressDelay is how long one address is tried before the next joins it, as in RFC 8305.
+	addressDelay = 300 * time.Millisecond
+)
+
+// NameCache makes TCP connections, and reuses the answer of the resolver for a few seconds. It
+// takes the addresses of a name in turn, as round-robin DNS would. It is safe for concurrent use.
+type NameCache struct {
+	timeout time.Duration
+	lookup  func(ctx context.Context, host string) ([]net.IPAddr, error)
+	dial    func(ctx context.Context, network, address string) (net.Conn, error)
+	names   recent.Map[string, *resolved]
+}
+
+// NewNameCache returns a cache that resolves and connects with d.
+func NewNameCache(d *net.Dialer) *NameCache {
+	return &NameCache{timeout: d.Timeout, lookup: d.Resolver.LookupIPAddr, dial: d.DialContext}
+}
+
+// DialContext is like [net.Dialer.DialContext]. A failed lookup is not remembered.
+func (c *NameCache) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+	host, port, _ := net.SplitHostPort(address) // the dialer reports a malformed address
+	if _, err := netip.ParseAddr(host); err == nil || host == "" {
+		return c.dial(ctx, network, address)
+	}
+	if c.timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, c.timeout)
+		defer cancel()
+	}
+
+	name, err := c.resolve(ctx, host)
+	if err != nil {
+		return nil, &net.OpError{Op: "dial", Net: network, Err: err}
+	}
+	return c.dialAny(ctx, network, name.next(), port)
+}
+
+// resolve leaves it to package net to merge concurrent lookups of one name.
+func (c *NameCache) resolve(ctx context.Context, host string) (*resolved, error) {
+	if known := c.names.Get(host); known != nil {
+		return known, nil
+	}
+
+	addresses, err := c.lookup(ctx, host)
+	if err != nil {
+		return nil, err
+	}
+	if len(addresses) == 0 {
+		return nil, &net.DNSError{Err: "no such host", Name: host, IsNotFound: true}
+	}
+
+	name := newResolved(addresses)
+	c.names.Update(host, nameLife, func(known *resolved) *resolved {
+		name = cmp.Or(known, name) // concurrent callers must share the turn
+		return name
+	})
+	return name, nil
+}
+
+// dialAny returns the first connection to any of the hosts, or else the first error.
+func (c *NameCache) dialAny(ctx context.Context, network string, hosts []string, port string) (net.Conn, error) {
+	type result struct {
+		conn net.Conn
+		err  error
+	}
+	results, returned := make(chan result), make(chan struct{})
+	defer close(returned)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	try := func(host string) {
+		conn, err := c.dial(ctx, network, net.JoinHostPort(host, port))
+		select {
+		case results <- result{conn, err}:
+		case <-returned:
+			if err == nil {
+				_ = conn.Close()
+			}
+		}
+	}
+
+	var firstErr error
+	for started, failed := 0, 0; failed < len(hosts); {
+		var late <-chan time.Time
+		if started < len(hosts) {
+			go try(hosts[started])
+			started++
+			late = time.After(addressDelay)
+		}
+		select {
+		case <-late:
+		case r := <-results:
+			if r.err == nil {
+				return r.conn, nil
+			}
+			firstErr = cmp.Or(firstErr, r.err)
+			failed++
+		}
+	}
+	return nil, firstErr
+}
+
+// resolved has the addresses of a name. Only the family that the resolver prefers takes turns,
+// because a vendor's allowlist may have only one of this host's addresses.
+type resolved struct {
+	preferred, others []string
+	turns             atomic.Uint64
+}
+
+func newResolved(addresses []net.IPAddr) *resolved {
+	r := new(resolved)
+	for _, a := range addresses {
+		if (a.IP.To4() == nil) == (addresses[0].IP.To4() == nil) {
+			r.preferred = append(r.preferred, a.String())
+		} else {
+			r.others = append(r.others, a.String())
+		}
+	}
+	return r
+}
+
+// next returns all addresses in the order for one connection. The second is of the other family,
+// in case the preferred family has no working route.
+func (r *resolved) next() []string {
+	i := (r.turns.Add(1) - 1) % uint64(len(r.preferred))
+	k := min(1, len(r.others))
+	return slices.Concat(r.preferred[i:i+1], r.others[:k], r.preferred[i+1:], r.preferred[:i], r.others[k:])
+}

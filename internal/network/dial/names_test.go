@@ -1,0 +1,106 @@
+package dial
+
+import (
+	"context"
+	"errors"
+	"net"
+	"strings"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// namedNetwork resolves every name to its answer. Addresses that end in 8 refuse connections, and
+// addresses that end in 9 stay silent.
+type namedNetwork struct {
+	answer  string
+	lookups int
+}
+
+type connTo struct {
+	net.Conn
+	address string
+}
+
+func (n *namedNetwork) cache() *NameCache {
+	return &NameCache{
+		timeout: 10 * time.Second,
+		lookup: func(context.Context, string) (all []net.IPAddr, _ error) {
+			n.lookups++
+			for ip := range strings.FieldsSeq(n.answer) {
+				all = append(all, net.IPAddr{IP: net.ParseIP(ip)})
+			}
+			return all, nil
+		},
+		dial: func(ctx context.Context, _, address string) (net.Conn, error) {
+			host, _, _ := net.SplitHostPort(address)
+			switch host[len(host)-1] {
+			case '8':
+				return nil, syscall.ECONNREFUSED
+			case '9':
+				<-ctx.Done()
+				return nil, ctx.Err()
+			}
+			return connTo{address: host}, nil
+		},
+	}
+}
+
+func wantDial(t *testing.T, c *NameCache, want string) {
+	t.Helper()
+	conn, err := c.DialContext(t.Context(), "tcp", "vendor.test:1")
+	if got, _ := conn.(connTo); got.address != want {
+		t.Errorf("reached %q (%v), want %q", got.address, err, want)
+	}
+}
+
+func TestNameCacheReusesAnswerBriefly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := &namedNetwork{answer: "192.0.2.1 192.0.2.2 2001:db8::1"}
+		c := n.cache()
+		for range 3 {
+			wantDial(t, c, "192.0.2.1")
+			wantDial(t, c, "192.0.2.2")
+		}
+		if n.lookups != 1 {
+			t.Errorf("got %d lookups, want 1", n.lookups)
+		}
+
+		n.answer = "192.0.2.3"
+		<-time.After(6 * time.Second)
+		wantDial(t, c, "192.0.2.3")
+	})
+}
+
+func TestNameCacheForgetsFailedLookup(t *testing.T) {
+	n := new(namedNetwork)
+	c := n.cache()
+	_, err := c.DialContext(t.Context(), "tcp", "vendor.test:1")
+	if _, ok := errors.AsType[*net.DNSError](err); !ok {
+		t.Errorf("got %v, want a DNS error", err)
+	}
+
+	n.answer = "192.0.2.1"
+	wantDial(t, c, "192.0.2.1")
+}
+
+func TestNameCachePassesDeadAddresses(t *testing.T) {
+	for _, c := range []struct {
+		answer, want string
+		took         time.Duration
+	}{
+		{"192.0.2.8 192.0.2.1", "192.0.2.1", 0},
+		{"192.0.2.9 192.0.2.1", "192.0.2.1", addressDelay},
+		{"2001:db8::9 2001:db8::19 192.0.2.1", "192.0.2.1", addressDelay},
+		{"192.0.2.8 192.0.2.9", "", 10 * time.Second},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			wantDial(t, (&namedNetwork{answer: c.answer}).cache(), c.want)
+			if took := time.Since(began); took != c.took {
+				t.Errorf("%s: took %v, want %v", c.answer, took, c.took)
+			}
+		})
+	}
+}
