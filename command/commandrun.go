@@ -45,6 +45,7 @@ type commandRun struct {
 	stdout, stderr io.Writer
 	display
 	exhaustion exhaustion
+	losses     summary.Losses
 
 	started   time.Time
 	sources   []proxy.Key
@@ -238,6 +239,7 @@ func (c *commandRun) awaitProxies(ctx context.Context) error {
 
 func (c *commandRun) runCommand(ctx context.Context, bundle string) error {
 	defer c.showProgress(ctx)()
+	defer inBackground(ctx, c.noteLosses)()
 	ctx, stopWatching := c.watchByteLimits(ctx)
 	defer stopWatching()
 	args := c.options.command
@@ -252,12 +254,20 @@ func (c *commandRun) runCommand(ctx context.Context, bundle string) error {
 	return child.RunBound(ctx, cmd, c.options.shutdownTimeout, bundle)
 }
 
+// noteLosses keeps the causes of failed requests for the summary, until ctx ends.
+func (c *commandRun) noteLosses(ctx context.Context) {
+	const interval = 5 * time.Second
+	for pause.For(ctx, interval) {
+		c.losses.Note(c.service.Traffic().Summary().Targets, c.service.Diagnoses)
+	}
+}
+
 func (c *commandRun) printSummary() {
 	fmt.Fprintln(c.stderr) // the output of the command may end within a line
 	leases := c.service.Fleet().Leases()
 	targets, diagnoses := c.service.Traffic().Summary().Targets, c.service.Diagnoses()
 	c.relays.warnOfHangUps(targets)
-	diagnoses = c.relays.explain(targets, diagnoses)
+	diagnoses = c.losses.Before(c.relays.explain(targets, diagnoses))
 	switch {
 	case len(targets) > 0, slices.ContainsFunc(diagnoses, func(d traffic.Diagnosis) bool { return d.Requests > 0 }):
 		summary.Crawl{Targets: targets, Paces: leases.Paces(), Rules: leases.Rules(), Diagnoses: diagnoses, Limits: c.service.ByteLimits()}.Print(c.stderr)
