@@ -147,7 +147,9 @@ func (e *Engine) Hurry(key string) { e.hurry(key, 0) }
 
 // Verify is like Hurry, but the next two successful probes each send an event, so that the caller learns that the target works:
 // the hurried probe, and the regular one after it, which covers failures that the caller has seen in between.
-func (e *Engine) Verify(key string) { e.hurry(key, 2) }
+func (e *Engine) Verify(key string) { e.hurry(key, verifyingProbes) }
+
+const verifyingProbes = 2
 
 func (e *Engine) hurry(key string, confirm uint8) {
 	e.mu.Lock()
@@ -157,6 +159,9 @@ func (e *Engine) hurry(key string, confirm uint8) {
 		known.hurried, known.confirm = true, max(known.confirm, confirm)
 		known.dueBy(time.Now())
 		e.schedule.add(known)
+		if confirm > 0 { // requests may be waiting for the result
+			signal(e.wake)
+		}
 	}
 }
 

@@ -2,9 +2,11 @@ package health
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"strings"
 
 	"github.com/proxyfleet/fleet/internal/network/dial"
@@ -42,6 +44,8 @@ func dialFailure(e *dial.Error, destination string) *failure {
 	switch {
 	case e.Sign == dial.NoTraffic:
 		return blame(PartyProxyTraffic)
+	case e.Sign == "" && e.Status == http.StatusPaymentRequired:
+		return &failure{PartyProxyTraffic, e.Error() + ": the vendor asks for payment"}
 	case e.Stage == dial.Connecting:
 		return blame(PartyDial)
 	case e.Stage == dial.Securing:
@@ -50,12 +54,22 @@ func dialFailure(e *dial.Error, destination string) *failure {
 		return blame(PartyProxyAuth)
 	case e.Fault() != dial.Refused:
 		return blame(PartyProxyProtocol)
+	case e.Status == 0 && e.Reply == 0:
+		return blame(PartyProxyProtocol).unanswered(e, destination)
+	default:
+		return refusalFailure(e, destination)
+	}
+}
+
+// refusalFailure describes the answer of a proxy that has not connected to a destination.
+func refusalFailure(e *dial.Error, destination string) *failure {
+	switch {
 	case e.Unreachable():
 		return &failure{PartyProxyRefusal, fmt.Sprintf("the proxy cannot reach the probe URL at %s: %v", destination, e)}
-	case e.Status != 0 || e.Reply != 0:
-		return &failure{PartyProxyRefusal, fmt.Sprintf("the proxy refuses to connect to the probe URL at %s: %v", destination, e)}
+	case e.Rejected():
+		return &failure{PartyProxyRefusal, fmt.Sprintf("the proxy refuses to connect to the probe URL at %s: %v; %s", destination, e, dial.MayRefuseAccount)}
 	default:
-		return blame(PartyProxyProtocol).unanswered(e, destination)
+		return &failure{PartyProxyRefusal, fmt.Sprintf("the proxy refuses to connect to the probe URL at %s: %v", destination, e)}
 	}
 }
 
@@ -65,6 +79,23 @@ func (f *failure) unanswered(err error, destination string) *failure {
 		f.message += "; the proxy is faulty, or cannot reach the probe URL at " + destination
 	}
 	return f
+}
+
+// noteMissingRoots completes a failure whose error is that of a TLS handshake without any trusted
+// root, as in a minimal container image. c may be nil.
+func (f *failure) noteMissingRoots(err error, c *tls.Config) *failure {
+	if _, unverified := errors.AsType[*tls.CertificateVerificationError](err); unverified && !hasRoots(c) {
+		f.message += "; " + dial.NoRoots
+	}
+	return f
+}
+
+func hasRoots(c *tls.Config) bool {
+	if c != nil && c.RootCAs != nil {
+		return !c.RootCAs.Equal(x509.NewCertPool())
+	}
+	system, err := x509.SystemCertPool()
+	return err == nil && !system.Equal(x509.NewCertPool())
 }
 
 // isProtocolAlert reports whether the peer supports none of the offered protocols. Package tls does not export the type of a

@@ -31,7 +31,7 @@ import (
 //
 // For an http URL through an HTTP proxy, the response may come from the
 // proxy itself. That is certain only for 407, and for a 401 that names tinyproxy, which refuses wrong credentials that way; both
-// are PartyProxyAuth. The errors that known vendors mark as their own count as the proxy's too. Any other 403, 502, 503 or 504 may
+// are PartyProxyAuth. A 402 and the errors that known vendors mark as their own count as the proxy's too. Any other 403, 502, 503 or 504 may
 // come from the target or its gateway, and is PartyStatus.
 // An https URL has no such ambiguity. Requests ask caches for a fresh response.
 //
@@ -115,6 +115,8 @@ type attempt struct {
 	status   int      // of the answer that decided
 	exit     string   // in its body
 
+	namesTraffic bool // its status line says that the traffic is used up
+
 	protocol      string // offered to the URL's server; with HTTP/2 the attempt ends after the handshake
 	negotiated    string // in the last handshake
 	http1Declined bool   // the attempt failed at a TLS server that did not agree to HTTP/1.1
@@ -161,7 +163,7 @@ func (a *attempt) dial(ctx context.Context) *failure {
 	switch failed, ok := errors.AsType[*dial.Error](err); {
 	case ok:
 		a.status = failed.Status
-		return dialFailure(failed, a.destination())
+		return dialFailure(failed, a.destination()).noteMissingRoots(failed, a.target.ProxyTLS)
 	case len(ahead) > 0 && !a.proxy().SOCKS():
 		dial.Abort(a.conn)
 		return &failure{PartyProxyProtocol, "the proxy sent more than its answer to CONNECT"}
@@ -177,7 +179,7 @@ func (a *attempt) requestOverTLS(ctx context.Context) *failure {
 	conn := tls.Client(a.conn, dial.TLSConfig(a.target.TLS, a.url.Hostname(), a.protocol))
 	if err := conn.HandshakeContext(ctx); err != nil {
 		a.http1Declined = isProtocolAlert(err)
-		return broken(PartyTLS, "in the TLS handshake with the target", err)
+		return broken(PartyTLS, "in the TLS handshake with the target", err).noteMissingRoots(err, a.target.TLS)
 	}
 	a.conn, a.tlsParty, a.negotiated = conn, PartyTLS, conn.ConnectionState().NegotiatedProtocol
 	if a.protocol == alpnHTTP2 {
@@ -198,7 +200,7 @@ func (a *attempt) requestFromProxy() *failure {
 	if err != nil {
 		return a.broken(PartyProxyProtocol, "waiting for the answer through the proxy", err).unanswered(err, a.destination())
 	}
-	if sign := dial.SignOf(a.status, header, a.target.Rotating); sign != "" && !slices.Contains(a.target.ExpectedStatus, a.status) {
+	if sign := a.relayedSign(header); sign != "" && !slices.Contains(a.target.ExpectedStatus, a.status) {
 		return dialFailure(dial.Refusal(a.proxy(), a.status, sign), a.destination())
 	}
 	tinyproxy := strings.HasPrefix(header.Get("Server"), "tinyproxy/")
@@ -211,9 +213,19 @@ func (a *attempt) requestFromProxy() *failure {
 	case dial.IsGatewayStatus(a.status):
 		f.message = fmt.Sprintf("the proxy cannot reach the probe URL at %s, or that server fails: %s", a.destination(), f.message)
 	case a.status == http.StatusForbidden:
-		f.message = fmt.Sprintf("the proxy forbids the probe URL at %s, or that server does: %s", a.destination(), f.message)
+		f.message = fmt.Sprintf("the proxy forbids the probe URL at %s, or that server does: %s; %s", a.destination(), f.message, dial.MayRefuseAccount)
 	}
 	return f
+}
+
+// relayedSign returns the sign of the answer to an http URL. No probe URL asks for payment, so a
+// 402 is the vendor's.
+func (a *attempt) relayedSign(header http.Header) dial.Sign {
+	sign := dial.SignOf(a.status, header, a.target.Rotating)
+	if a.namesTraffic || sign == "" && a.status == http.StatusPaymentRequired {
+		return dial.NoTraffic
+	}
+	return sign
 }
 
 // requestFromTarget asks the target through a tunnel.
@@ -249,6 +261,7 @@ func (a *attempt) get(target, headers string) (http.Header, error) {
 		return nil, dial.ErrNotHTTP // err quotes the peer
 	}
 	a.status = answer.Status
+	a.namesTraffic = answer.NamesTraffic()
 	if a.target.urls()[0] == a.target.ExitURL && a.status == http.StatusOK {
 		a.exit = readExit(response.Body)
 	}

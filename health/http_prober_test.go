@@ -366,7 +366,7 @@ func TestNameThatDoesNotResolve(t *testing.T) {
 	one.Host, one.Timeout = "proxy.invalid", 20*time.Second
 	r := health.HTTPProber{}.Probe(t.Context(), one)
 	// A resolver that is out of reach may take its time.
-	if r.Party != health.PartyDial && r.Party != health.PartyTimeout || !strings.Contains(r.Message, "connecting to the proxy") {
+	if r.Party != health.PartyDial && r.Party != health.PartyTimeout || !strings.Contains(r.Message, "DNS") {
 		t.Errorf("got %+v", r)
 	}
 }

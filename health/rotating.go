@@ -29,9 +29,3 @@ func (t Target) through(name string) Target {
 	}
 	return t
 }
-
-// confirmsAccountError reports whether a vendor has refused the account for a probe after traffic has failed too. That makes several
-// destinations, so further probes would add nothing.
-func (e *entry) confirmsAccountError(r Result) bool {
-	return e.confirm > 0 && (r.Party == PartyProxyTraffic || r.Party == PartyProxyAuth && e.target.check.Rotating)
-}

@@ -35,7 +35,12 @@ type Config struct {
 	Failed func(key string)
 	// Probe is called with the key of a proxy that is unhealthy or suspended, while a request waits and all its proxies are in that
 	// state or in cooldown. The owner should probe it, and call [Memory.Set] if it works. The store asks immediately, and then for up to
-	// 4 proxies a second, each at most every 2 seconds. Probe runs on another goroutine, without any lock. Defaults to none.
+	// 4 proxies a second, each at most every 2 seconds.
+	//
+	// It is also called for a healthy proxy that has rejected a request of a gateway or transport, as with 407. That request waits
+	// up to 5 seconds for the proxy to be set unhealthy, or with a newer Candidate.Probed.
+	//
+	// Probe runs on another goroutine, without any lock. Defaults to none.
 	Probe func(key string)
 	// Active is called at a request or a renewal, at most once per 10 seconds; and likewise with true while fallback proxies are
 	// leased. The owner should then probe the stale proxies. A request that would get a stale regular one waits for that for up to

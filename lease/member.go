@@ -60,6 +60,7 @@ type member struct {
 	failedExits int                        // the exits of a rotating proxy that have failed since a success, less the leases that have not
 	notified    time.Time                  // when Config.Failed was last called
 	asked       time.Time                  // when Config.Probe was last called
+	doubted     time.Time                  // when a rejected request last asked for a probe
 	served      time.Time                  // when Config.Served was last called
 }
 

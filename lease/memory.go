@@ -19,7 +19,7 @@ import (
 // The files of this package, by the question that they answer:
 //
 //   - What are the contracts? store.go, policy.go, log.go
-//   - Which proxies exist, and which work? member.go, failures.go, stale.go, closure.go
+//   - Which proxies exist, and which work? member.go, failures.go, doubt.go, stale.go, closure.go
 //   - Which proxy does a request get? acquire.go, rule.go, fallback.go, direct.go, owners.go, internal/index
 //   - Which proxy does a session keep? session.go, sessiontable.go, vendor.go
 //   - Who waits, and in which order? wait.go, waitqueue.go, rounds.go

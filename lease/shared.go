@@ -24,6 +24,7 @@ type sharedStore struct{ *Memory }
 func (m sharedStore) fill(slot *shared.Slot) {
 	slot.Blame = m
 	slot.Visit = m
+	slot.Probes = m
 	slot.Server = m
 	slot.Command = m
 	slot.StatusStore = m

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/text/remedy"
 	"github.com/proxyfleet/fleet/internal/text/shortage"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/traffic"
@@ -78,8 +79,8 @@ func (f *Facts) waits(slowed, banned bool) finding {
 	if f.needsNoFinding(reason, slowed, banned) || f.hasRecovered(reason) {
 		return finding{}
 	}
-	what, remedy := waitFor(reason, &n)
-	one := found(traffic.Slowed, "wait_"+reason, fmt.Sprintf("Requests to %s are waiting for %s", f.site(), what), "", remedy)
+	what, advice := waitFor(reason, &n)
+	one := found(traffic.Slowed, "wait_"+reason, fmt.Sprintf("Requests to %s are waiting for %s", f.site(), what), "", advice)
 	if f.Minute.Waited >= minWaited {
 		one.Evidence = fmt.Sprintf("Requests waited %s on average in the last minute. ", span(mean(f.Minute.Waited, f.asked())))
 	}
@@ -111,18 +112,16 @@ func (f *Facts) hasRecovered(reason string) bool {
 }
 
 func remedyForFailure(failure string) string {
-	switch party, _, _ := strings.Cut(failure, ":"); party {
-	case "":
+	if failure == "" {
 		return "New proxies need a moment for their first probe."
-	case "proxy_traffic":
-		return "Buy more bandwidth from the vendor, or add other proxies. The proxies recover automatically."
-	case "proxy_auth":
-		return "Correct the proxy credentials, or check your account with the vendor."
+	}
+	if advice, _ := remedy.ForProbe(failure); advice != "" {
+		return advice + " The proxies recover automatically."
 	}
 	return "Repair or replace the proxies."
 }
 
-func waitFor(reason string, n *lease.NoMatch) (what, remedy string) {
+func waitFor(reason string, n *lease.NoMatch) (what, advice string) {
 	switch reason {
 	case starting:
 		return "a pool to start", "Wait until its first proxy is ready, or set replicas to keep some running." + hintPools

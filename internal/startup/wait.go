@@ -5,10 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
+	"strings"
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/pause"
+	"github.com/proxyfleet/fleet/internal/text/remedy"
 )
 
 const (
@@ -65,10 +66,19 @@ func (c Census) interrupted(cause error) error {
 
 // failure returns an error with the reasons for which no proxy works.
 func (c Census) failure(headline string) error {
-	if slices.ContainsFunc(c.causes(), blamesProbeURL) {
-		return fmt.Errorf("%s%s\n  %w", headline, c.explanation(), ErrProbeURL)
+	text, doubtsURL := headline+c.explanation(), false
+	for _, r := range c.reasons.Top(maxReasons) {
+		advice, certain := remedy.ForProbe(r.Failure)
+		if advice != "" && !strings.Contains(text, advice) {
+			text += "\n  " + advice
+		}
+		doubtsURL = doubtsURL || !certain && blamesProbeURL(r.Cause)
 	}
-	return errors.New(headline + c.explanation())
+
+	if doubtsURL {
+		return fmt.Errorf("%s\n  %w", text, ErrProbeURL)
+	}
+	return errors.New(text)
 }
 
 // suffices reports whether a crawler can start, some time after the first proxy was healthy and after the wait began.

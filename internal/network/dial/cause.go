@@ -19,6 +19,9 @@ import (
 // Describe returns a sentence about an error on a connection, which quotes nothing that the peer sent. Doing completes "failed
 // while".
 func Describe(doing string, err error) string {
+	if doing == string(Connecting) && is[*net.DNSError](err) {
+		doing = Resolving
+	}
 	if IsTimeout(err) {
 		return timeoutWhile + doing
 	}

@@ -57,6 +57,8 @@ func (h *handshake) checkStatus(a Answer) error {
 	}
 	h.status, h.sign = a.Status, SignOf(a.Status, a.response().Header, h.proxy.Rotating) //nolint:bodyclose // it has no body
 	switch {
+	case (h.sign == "" || h.sign == WrongLogin) && a.NamesTraffic():
+		h.sign = NoTraffic
 	case h.status == http.StatusPaymentRequired && h.proxy.Rotating && h.sign == "": // no site has answered
 		h.sign = NoTraffic
 	case h.sign == NoTraffic, h.sign == Denied:
@@ -65,6 +67,12 @@ func (h *handshake) checkStatus(a Answer) error {
 		return h.sign.explain(LoginRefused(h.proxy, h.status).Err)
 	}
 	return h.sign.explain(refusalError("the proxy answered CONNECT with status " + strconv.Itoa(h.status)))
+}
+
+// NamesTraffic reports whether a status line is like "407 TRAFFIC_EXHAUSTED".
+func (a Answer) NamesTraffic() bool {
+	line, _, _ := bytes.Cut(a.Head, []byte("\n"))
+	return IsRejection(a.Status, "") && aboutTraffic.Match(bytes.ReplaceAll(line, []byte("_"), []byte(" ")))
 }
 
 // Refusal returns the error for an HTTP proxy that has answered a request in absolute form itself.

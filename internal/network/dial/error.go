@@ -21,6 +21,17 @@ const (
 // ConnectTimeout is the text of an [Error] for a proxy that has not accepted the connection in time.
 const ConnectTimeout = timeoutWhile + string(Connecting)
 
+// ResolveTimeout is the text of an [Error] for a resolver that has not answered in time.
+const ResolveTimeout = timeoutWhile + Resolving
+
+// These phrases mark the causes that have a remedy of their own. The status of a proxy keeps only
+// the text of a failure.
+const (
+	Resolving        = "resolving the proxy's name (DNS)"
+	NoRoots          = "this host has no root certificates"
+	MayRefuseAccount = "the vendor may refuse the account or this host's address"
+)
+
 const timeoutWhile = "timeout while "
 
 // Fault is what a failure shows about a proxy.
@@ -79,6 +90,18 @@ func (e *Error) Fault() Fault {
 // Unreachable reports whether the proxy answered that it cannot reach the destination.
 func (e *Error) Unreachable() bool {
 	return IsGatewayStatus(e.Status) || e.Reply >= socksNoNetwork && e.Reply <= socksTTLExpired
+}
+
+// Rejected reports whether the proxy has declined in a way that the account may have caused.
+func (e *Error) Rejected() bool {
+	return IsRejection(e.Status, e.Sign) || e.Reply == socksNotAllowed || e.Stage == LoggingIn && !e.Timeout()
+}
+
+// IsRejection is [Error.Rejected] for a proxy's own HTTP answer. Vendors use many statuses for an
+// ended plan or an unknown client address, so only those for a passing overload are left out.
+func IsRejection(status int, sign Sign) bool {
+	passing := sign == Busy || status == statusBusy || status == http.StatusTooManyRequests || status == http.StatusRequestTimeout
+	return sign.OfAccount() || status/100 == 4 && !passing
 }
 
 // IsGatewayStatus reports whether proxies answer with this status when they cannot reach a server. Tinyproxy uses 500.

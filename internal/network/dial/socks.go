@@ -19,6 +19,7 @@ const (
 	socksIPv4         = 1
 	socksName         = 3
 	socksIPv6         = 4
+	socksNotAllowed   = 2
 	// The replies from socksNoNetwork to socksTTLExpired mean that the destination is unreachable.
 	socksNoNetwork  = 3
 	socksTTLExpired = 6

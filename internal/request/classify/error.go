@@ -34,6 +34,7 @@ type Error struct {
 	sign        dial.Sign
 	shed        bool // as in Result
 	brokeOff    bool // likewise
+	rejected    bool // likewise
 	unsent      bool // the proxy has kept the request from the site
 	inTunnel    bool
 	needsTunnel bool

@@ -99,6 +99,8 @@ type Result struct {
 
 	// VendorError is set if the vendor of the proxy has answered with an error of its own.
 	VendorError dial.Sign
+	// Rejected reports whether the proxy has declined in a way that the account may have caused.
+	Rejected bool
 	// DeadExit reports whether the proxy rotates, and the exit of this attempt may be the cause of its failure.
 	DeadExit bool
 }
@@ -120,6 +122,14 @@ func (r Result) Throttled() bool { return r.Kind == Limited || (r.Overloaded() &
 // RefusedByVendor reports whether no exit of the proxy can serve the request.
 func (r Result) RefusedByVendor() bool {
 	return r.VendorError.OfAccount() || r.VendorError == dial.Denied
+}
+
+// AccountRefused returns the result of a rejected attempt whose proxy has failed its probe too.
+// It says nothing about the URL or the exit.
+func (r Result) AccountRefused() Result {
+	r.Kind = Unusable
+	r.DeadExit = false
+	return r
 }
 
 // Late returns the result of an attempt that has had no answer in the usual time, and goes on beside a hedged request.

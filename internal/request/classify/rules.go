@@ -90,6 +90,7 @@ func (r *Rules) Response(a Answer) Result {
 	result.MaybeProcessed = resp.StatusCode/100 != 4
 	result.Shed = result.Overloaded() && result.Outcome == ""
 	result.DeadExit = r.Rotating && result.Kind == Unanswered && result.MaybeProcessed && !result.Overloaded()
+	result.Rejected = result.Kind == Unanswered && dial.IsRejection(resp.StatusCode, "")
 	result.Resource = quota.Resource(resp.Header)
 	if result.Kind.Succeeded() {
 		result.Quota = quota.Parse(resp.Header, now)
@@ -182,6 +183,7 @@ func (r *Rules) ProxyError(resp *http.Response, redactor upstream.Redactor) *Err
 	refusal := dial.Refusal(redactor.Login(), resp.StatusCode, sign)
 	e := r.dialError(refusal)
 	e.Err = refusal
+	e.rejected = refusal.Rejected()
 	e.ProxyStatus = redactor.ProxyStatus(resp.Header)
 	e.inTunnel = !r.Relayed
 	e.unsent = r.Relayed && (sign.OfAccount() || upstream.IsUnsent(resp.Header)) // a site may send any other sign by chance
@@ -218,6 +220,8 @@ func (r *Rules) Explain(f *upstream.Failure) *Error {
 		}
 	case upstream.Dial:
 		e = r.dialError(f.Err)
+		cause, _ := errors.AsType[*dial.Error](f.Err)
+		e.rejected = cause.Rejected()
 	case upstream.Network:
 		e = r.networkError(f.Stage, f.Err)
 	}
@@ -276,6 +280,7 @@ func (r *Rules) Failure(e *Error, sent bool) Result {
 	result := Result{
 		Kind: e.kind, Verdict: VerdictOnFailure(e.By), Sent: sent, Shed: e.shed, BrokeOff: e.brokeOff, VendorError: e.sign,
 		MaybeProcessed: sent && e.Status/100 != 4 && e.sign == "",
+		Rejected:       e.rejected,
 		DeadExit:       r.Rotating && e.kind == Unanswered && (e.sign == "" || e.sign == dial.NoExit),
 	}
 	result.Retry = result.Retry && !e.needsTunnel

@@ -50,7 +50,8 @@ func (s Seen) Sent() bool { return s.Failure != NoConnection && s.Failure != NoT
 // Explain describes the failure, which must be set.
 func (s Seen) Explain(rotating bool) *Error {
 	var e *Error
-	switch sign := dial.SignOf(s.Status, s.Header, rotating); {
+	sign := dial.SignOf(s.Status, s.Header, rotating)
+	switch {
 	case s.Failure == NoConnection:
 		e = connectError(0)
 	case s.Failure == NoTunnel && sign != "":
@@ -64,6 +65,7 @@ func (s Seen) Explain(rotating bool) *Error {
 	default:
 		e = canceledError()
 	}
+	e.rejected = s.Failure == NoTunnel && dial.IsRejection(s.Status, sign)
 	e.Err = errOfClient
 	return e
 }

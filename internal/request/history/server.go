@@ -231,5 +231,8 @@ func apply(ctx context.Context, v *local, ev *protocol.Event) (r protocol.Reply)
 	if ev.Look != nil {
 		v.Looked(ev.Look.Proxy, ev.Look.Suspected)
 	}
+	if ev.Probe != nil {
+		r.Probe = string(probeIn(v.slot, *ev.Probe))
+	}
 	return r
 }

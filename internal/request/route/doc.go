@@ -34,6 +34,7 @@
 // # What routes share
 //
 //	exits         how the exits of rotating proxies behave
+//	accounts      whether a rejected request is worth a probe of its proxy
 //	assetTable    which requests are for assets
 //	sender        opens transfers, with the classifier and the observer of their results
 //

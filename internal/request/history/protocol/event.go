@@ -28,6 +28,8 @@ type Event struct {
 	Retrying Kind    `json:"Retrying,omitzero"`
 	End      *End    `json:"End,omitzero"`
 	Look     *Look   `json:"Look,omitzero"`
+	// Probe is ignored by servers up to 0.11.0.
+	Probe *Probe `json:"Probe,omitzero"`
 	// Admit is like Begin, but applies only if the store admits the request now.
 	Admit  *Begin  `json:"Admit,omitzero"`
 	Notice *Notice `json:"Notice,omitzero"`
@@ -174,6 +176,12 @@ type Retries struct {
 type Look struct {
 	Proxy     string `json:"Proxy"`
 	Suspected bool   `json:"Suspected,omitzero"`
+}
+
+// Probe asks for the state of a probe through the proxy of a lease.
+type Probe struct {
+	Lease string `json:"Lease"`
+	Begin bool   `json:"Begin,omitzero"`
 }
 
 // Notice is a report on a lease, or its release.

@@ -14,6 +14,8 @@ type Reply struct {
 	Admitted    bool          `json:"Admitted,omitzero"`
 	Verdict     Verdict       `json:"Verdict,omitzero"`
 	RetryAdvice RetryAdvice   `json:"Prospect,omitzero"`
+	// Probe is a shared.ProbeState.
+	Probe string `json:"Probe,omitzero"`
 }
 
 // Opening answers Event.Open.

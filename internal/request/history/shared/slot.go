@@ -14,6 +14,7 @@ type Slot struct {
 	// Each of these is the store as one user needs it. They are nil if the store is in another process.
 	Blame       BlameStore
 	Visit       VisitStore
+	Probes      ProbeStore
 	Server      ServerStore
 	Command     RunStore
 	StatusStore // embedded, because code of 0.9.0 calls its methods on the slot

@@ -36,6 +36,25 @@ type VisitStore interface {
 	HasNewSession(lease string) bool
 }
 
+// ProbeStore is what a request needs whose proxy has rejected it. It is safe for concurrent use.
+type ProbeStore interface {
+	// Probe returns the state of the latest probe that was asked for the proxy of a lease. With
+	// begin it asks for a new probe, unless one is pending. It does not wait.
+	Probe(lease string, begin bool) ProbeState
+}
+
+// ProbeState is a result of [ProbeStore.Probe]. Servers send its values to their clients.
+type ProbeState string
+
+const (
+	// NoFailure means that the probe has passed, or that the store cannot ask for one.
+	NoFailure ProbeState = ""
+	// ProbePending means that the caller should ask again.
+	ProbePending ProbeState = "pending"
+	// ProbeFailed means that the proxy is unhealthy.
+	ProbeFailed ProbeState = "failed"
+)
+
 // ServerStore is what a server needs to apply a batch of events; see [Slot.Batched]. It is safe for concurrent use.
 type ServerStore interface {
 	// Sync waits until all changes so far are durable. It returns the error of the log or the context, with which the server fails the batch.

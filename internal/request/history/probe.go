@@ -1,0 +1,43 @@
+package history
+
+import (
+	"context"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/pause"
+	"github.com/proxyfleet/fleet/internal/request/history/protocol"
+	"github.com/proxyfleet/fleet/internal/request/history/shared"
+)
+
+// The time between two questions about a probe doubles within these bounds. A call that waited
+// in the server would hold up the events behind it.
+const firstProbePoll, lastProbePoll = 10 * time.Millisecond, 250 * time.Millisecond
+
+// FailsProbe has the proxy of a lease probed, and reports whether it turns out unhealthy before
+// ctx ends. It returns false immediately if the store cannot ask for probes.
+func (c *Client) FailsProbe(ctx context.Context, lease string) bool {
+	state := c.probe(ctx, protocol.Probe{Lease: lease, Begin: true})
+	for wait := firstProbePoll; state == shared.ProbePending && pause.For(ctx, wait); wait = min(2*wait, lastProbePoll) {
+		state = c.probe(ctx, protocol.Probe{Lease: lease})
+	}
+	return state == shared.ProbeFailed
+}
+
+func (c *Client) probe(ctx context.Context, p protocol.Probe) shared.ProbeState {
+	q := c.queue()
+	if q == nil {
+		_, slot := c.inProcess()
+		return probeIn(slot, p)
+	}
+
+	// Without a reply, nothing is known against the proxy.
+	reply, _ := q.Ask(ctx, protocol.Event{Visit: c.id, Keys: &protocol.Keys{Classified: true}, Probe: &p})
+	return shared.ProbeState(reply.Probe)
+}
+
+func probeIn(slot *shared.Slot, p protocol.Probe) shared.ProbeState {
+	if slot.Probes == nil {
+		return shared.NoFailure
+	}
+	return slot.Probes.Probe(p.Lease, p.Begin)
+}

@@ -1,0 +1,145 @@
+package route
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/recent"
+)
+
+const (
+	// maxAccountCheck bounds the wait of an attempt for a probe.
+	maxAccountCheck = 5 * time.Second
+	// accountTrust is for how long a passed probe spares further probes.
+	accountTrust = 30 * time.Second
+	// minRejections is the shortest series of rejected requests that ends this time early.
+	minRejections = 8
+	// rejectionMemory is for how long a harmless series or an overload is remembered.
+	rejectionMemory = 10 * time.Minute
+	// briefRefusal is the longest refusal that counts as an overload.
+	briefRefusal = 10 * time.Second
+	// accountPause, times the attempts so far, is the pause before a request tries the next proxy
+	// of a refused account. It spreads maxExcused attempts over two minutes.
+	accountPause = 25 * time.Millisecond
+)
+
+// accounts tells a vendor that refuses the account from one that forbids a destination. Both
+// reject a request in the same way, so only a failed probe confirms the first.
+//
+// A broad crawl meets forbidden hosts all the time, so one passed probe answers for all proxies
+// during accountTrust. The account may end within that time too. The sign of that is a series of
+// rejected requests that is twice as long as any harmless series.
+//
+// A vendor that allows only so many connections rejects probes too, and its proxies would flap.
+// The sign of such an overload is a proxy that serves again within briefRefusal. From then on,
+// there is no probe for as long as sites keep answering.
+//
+// The zero value is ready, and safe for concurrent use.
+type accounts struct {
+	refused recent.Map[string, time.Time] // when each proxy has first failed its probe, for briefRefusal
+
+	mu         sync.Mutex
+	running    chan struct{} // closed when the leading check ends; nil without one
+	passed     time.Time     // of the latest check; zero if that has confirmed a refusal
+	answered   time.Time     // when a site has last answered
+	overloaded time.Time     // the latest sign of an overload
+	series     int           // rejected requests since the last answer
+	harmless   int           // the longest series after which a probe has passed
+}
+
+// noteAnswer ends the series of rejected requests.
+func (c *accounts) noteAnswer(a *attempt) {
+	refused, now := c.refused.Get(a.Proxy), time.Now()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+
+	recovered := !refused.IsZero() && a.Began.After(refused)
+	continues := c.series > 0 && now.Sub(c.overloaded) < rejectionMemory
+	if recovered || continues {
+		c.overloaded = now
+	}
+	c.answered = now
+	c.series = 0
+}
+
+// noteRejection counts a request whose first attempt was rejected.
+func (c *accounts) noteRejection() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.series++
+}
+
+// isRefused reports whether the account is the reason why a proxy has rejected an attempt.
+func (c *accounts) isRefused(ctx context.Context, proxy string, failsProbe func(context.Context) bool) bool {
+	if c.isTrusted() {
+		return false
+	}
+
+	running, leads := c.join()
+	if leads {
+		defer c.leave()
+	} else {
+		select {
+		case <-running:
+		case <-ctx.Done():
+			return false
+		}
+	}
+	if c.isTrusted() {
+		return false
+	}
+
+	bounded, cancel := context.WithTimeout(ctx, maxAccountCheck)
+	defer cancel()
+	refused := failsProbe(bounded)
+	if ctx.Err() == nil {
+		c.record(proxy, refused)
+	}
+	return refused
+}
+
+func (c *accounts) isTrusted() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if time.Since(c.overloaded) < rejectionMemory && time.Since(c.answered) < briefRefusal {
+		return true
+	}
+	return time.Since(c.passed) < accountTrust && c.series < max(minRejections, 2*c.harmless)
+}
+
+// join returns the check that concurrent requests wait for, and reports whether the caller must
+// run it and then call leave.
+func (c *accounts) join() (running <-chan struct{}, leads bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.running != nil {
+		return c.running, false
+	}
+	c.running = make(chan struct{})
+	return c.running, true
+}
+
+func (c *accounts) leave() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	close(c.running)
+	c.running = nil
+}
+
+func (c *accounts) record(proxy string, refused bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if refused {
+		c.passed = time.Time{}
+		c.refused.Set(proxy, time.Now(), briefRefusal, time.Time.IsZero)
+		c.series = 0 // or a probe that passes at the recovery would make it a harmless series
+		return
+	}
+
+	if time.Since(c.passed) > rejectionMemory {
+		c.harmless = 0
+	}
+	c.passed = time.Now()
+	c.harmless = max(c.harmless, c.series)
+}

@@ -1,0 +1,27 @@
+// Package remedy says what to do about a failed probe, so that the start of a run and the
+// findings give the same advice.
+package remedy
+
+import (
+	"strings"
+
+	"github.com/proxyfleet/fleet/internal/network/dial"
+)
+
+// ForProbe returns the advice for a failure of the form "party: message", or "" if there is none.
+// certain reports whether the probe URL is ruled out as the cause.
+func ForProbe(failure string) (advice string, certain bool) {
+	switch party, message, _ := strings.Cut(failure, ":"); {
+	case party == "proxy_traffic":
+		return "Buy more bandwidth for your account with the vendor, or add other proxies.", true
+	case party == "proxy_auth":
+		return "Correct the proxy credentials, or check your account with the vendor.", true
+	case strings.Contains(message, dial.MayRefuseAccount):
+		return "Check your account with the vendor, and that its allowlist has this host's IP address.", false
+	case strings.Contains(message, dial.Resolving):
+		return "Check the proxy's host name, and this host's DNS resolver.", true
+	case strings.Contains(message, dial.NoRoots):
+		return "Install the system's root certificates (the package ca-certificates), or set SSL_CERT_FILE.", true
+	}
+	return "", false
+}
