@@ -42,7 +42,7 @@ func TestDataOfEleventhRelease(t *testing.T) {
 func TestOwnersOfEleventhRelease(t *testing.T) {
 	t.Parallel()
 	n, folder := storedNetwork{"127.77.3.", "32130"}, eleventhRelease+"owned/"
-	collect := []string{"--gc-interval", "1s", "--gc-min-age", "1s", "--allow-delete", "4"}
+	collect := []string{"--gc-interval", "1s", "--gc-min-age", "1s"}
 
 	t.Run("state file", func(t *testing.T) {
 		p, was, cloud := n.restoreCloud(t, folder)
@@ -54,7 +54,7 @@ func TestOwnersOfEleventhRelease(t *testing.T) {
 		p, was, cloud := n.restoreCloud(t, folder)
 		testenv.Check(t, os.Remove(p.path("fleet.db")))
 		p.write("fleet.yaml", p.manifests(), storedMachine("new"))
-		p.start(append([]string{"--leases", restoreEngine(t, folder)}, collect...)...)
+		p.start(append([]string{"--leases", restoreEngine(t, folder)}, collect...)...).allowDeletions()
 		was.checkOwned(t, cloud, "80e3a2adbc5ae54d", "foreign", "new")
 	})
 	t.Run("Secret", func(t *testing.T) {
@@ -63,9 +63,17 @@ func TestOwnersOfEleventhRelease(t *testing.T) {
 		r.write("fleet.yaml", p.manifests())
 		r.kubectl("apply", "-f", p.path("secret.json"))
 		r.apply(storedMachine("new"))
-		r.replica(collect...)
+		r.replica(collect...).allowDeletions()
 		was.checkOwned(t, cloud, "ca6b71a66a71df1d", "foreign", "new")
 	})
+}
+
+// allowDeletions lifts the deletion limit for all five stored machines, so that only its owner
+// protects the foreign one.
+func (s *server) allowDeletions() {
+	poll.For(s.t, s.ready)
+	s.await(1, "Ready")
+	poll.Until(s.t, "the approval", func() bool { return s.cli("gc", "--allow", "google", "--max", "5").code == 0 })
 }
 
 func storedMachine(name string) string {
