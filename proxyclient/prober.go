@@ -6,12 +6,13 @@ import (
 	"net"
 
 	"github.com/proxyfleet/fleet/health"
+	"github.com/proxyfleet/fleet/internal/network/dial"
 )
 
 // prober returns a prober that dials as requests do, and trusts the same sites and https proxies.
 func (c Config) prober() health.Prober {
 	base := c.Transport.Base
-	var prober health.HTTPProber
+	prober := health.HTTPProber{Dialer: dial.NewNameCache(&net.Dialer{KeepAlive: -1})}
 	if base != nil && base.DialContext != nil {
 		prober.Dialer = dialerFunc(base.DialContext)
 	}
