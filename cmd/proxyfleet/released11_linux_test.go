@@ -71,9 +71,10 @@ func TestOwnersOfEleventhRelease(t *testing.T) {
 // allowDeletions lifts the deletion limit for all five stored machines, so that only its owner
 // protects the foreign one.
 func (s *server) allowDeletions() {
-	poll.For(s.t, s.ready)
-	s.await(1, "Ready")
-	poll.Until(s.t, "the approval", func() bool { return s.cli("gc", "--allow", "google", "--max", "5").code == 0 })
+	poll.Until(s.t, "four orphans beyond the deletion limit", func() bool { return strings.Contains(s.log.String(), `"held":4`) })
+	if r := s.cli("gc", "--allow", "google", "--max", "5"); r.code != 0 {
+		s.t.Fatalf("the approval exits with %d, want 0: %s", r.code, r.stderr)
+	}
 }
 
 func storedMachine(name string) string {
