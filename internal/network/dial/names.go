@@ -18,10 +18,14 @@ const (
 	nameLife = 5 * time.Second
 	// addressDelay is how long one address is tried before the next joins it, as in RFC 8305.
 	addressDelay = 300 * time.Millisecond
+	// orderLookups is how many answers in a row must begin with the same address before the order
+	// of a name counts as fixed.
+	orderLookups = 5
 )
 
 // NameCache makes TCP connections, and reuses the answer of the resolver for a few seconds. It
-// takes the addresses of a name in turn, as round-robin DNS would. It is safe for concurrent use.
+// takes the addresses of a name in turn if the resolver does. A fixed order stays, because a sticky
+// session may depend on it. It is safe for concurrent use.
 type NameCache struct {
 	timeout time.Duration
 	lookup  func(ctx context.Context, host string) ([]net.IPAddr, error)
@@ -55,8 +59,9 @@ func (c *NameCache) DialContext(ctx context.Context, network, address string) (n
 
 // resolve leaves it to package net to merge concurrent lookups of one name.
 func (c *NameCache) resolve(ctx context.Context, host string) (*resolved, error) {
-	if known := c.names.Get(host); known != nil {
-		return known, nil
+	before := c.names.Get(host)
+	if before != nil && before.knowsOrder() {
+		return before, nil
 	}
 
 	addresses, err := c.lookup(ctx, host)
@@ -67,9 +72,11 @@ func (c *NameCache) resolve(ctx context.Context, host string) (*resolved, error)
 		return nil, &net.DNSError{Err: "no such host", Name: host, IsNotFound: true}
 	}
 
-	name := newResolved(addresses)
+	name := newResolved(addresses, before)
 	c.names.Update(host, nameLife, func(known *resolved) *resolved {
-		name = cmp.Or(known, name) // concurrent callers must share the turn
+		if known != before { // concurrent callers must share the turn
+			name = cmp.Or(known, name)
+		}
 		return name
 	})
 	return name, nil
@@ -121,11 +128,14 @@ func (c *NameCache) dialAny(ctx context.Context, network string, hosts []string,
 // because a vendor's allowlist may have only one of this host's addresses.
 type resolved struct {
 	preferred, others []string
+	lookups           int  // that have led to this answer
+	rotates           bool // the resolver has changed the first address
 	turns             atomic.Uint64
 }
 
-func newResolved(addresses []net.IPAddr) *resolved {
-	r := new(resolved)
+// newResolved returns the answer that follows another, which may be nil.
+func newResolved(addresses []net.IPAddr, before *resolved) *resolved {
+	r := &resolved{lookups: 1}
 	for _, a := range addresses {
 		if (a.IP.To4() == nil) == (addresses[0].IP.To4() == nil) {
 			r.preferred = append(r.preferred, a.String())
@@ -133,13 +143,25 @@ func newResolved(addresses []net.IPAddr) *resolved {
 			r.others = append(r.others, a.String())
 		}
 	}
+	if before != nil {
+		r.lookups += before.lookups
+		r.rotates = r.preferred[0] != before.preferred[0]
+	}
 	return r
+}
+
+// knowsOrder reports whether another lookup would show nothing about the resolver's order.
+func (r *resolved) knowsOrder() bool {
+	return len(r.preferred) == 1 || r.rotates || r.lookups >= orderLookups
 }
 
 // next returns all addresses in the order for one connection. The second is of the other family,
 // in case the preferred family has no working route.
 func (r *resolved) next() []string {
-	i := (r.turns.Add(1) - 1) % uint64(len(r.preferred))
+	var i uint64
+	if r.rotates {
+		i = (r.turns.Add(1) - 1) % uint64(len(r.preferred))
+	}
 	k := min(1, len(r.others))
 	return slices.Concat(r.preferred[i:i+1], r.others[:k], r.preferred[i+1:], r.preferred[:i], r.others[k:])
 }

@@ -61,15 +61,29 @@ func TestNameCacheReusesAnswerBriefly(t *testing.T) {
 		c := n.cache()
 		for range 3 {
 			wantDial(t, c, "192.0.2.1")
+			n.answer = "192.0.2.2 192.0.2.1 2001:db8::1"
 			wantDial(t, c, "192.0.2.2")
 		}
-		if n.lookups != 1 {
-			t.Errorf("got %d lookups, want 1", n.lookups)
+		if n.lookups != 2 {
+			t.Errorf("got %d lookups, want 2", n.lookups)
 		}
 
 		n.answer = "192.0.2.3"
 		<-time.After(6 * time.Second)
 		wantDial(t, c, "192.0.2.3")
+	})
+}
+
+func TestNameCacheKeepsAFixedOrder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := &namedNetwork{answer: "192.0.2.1 192.0.2.2"}
+		c := n.cache()
+		for range 20 {
+			wantDial(t, c, "192.0.2.1")
+		}
+		if n.lookups > 5 {
+			t.Errorf("got %d lookups, want at most 5", n.lookups)
+		}
 	})
 }
 
