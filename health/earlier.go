@@ -43,13 +43,6 @@ func (e *Engine) adopt(known *entry, v carryover.Verdict, now time.Time) {
 	e.setStale(known, true)
 }
 
-// refutesRecalled reports whether a single failure ends the verdict of an earlier run. It does unless
-// the proxy has answered and the probe URL may be at fault. A short outage of that URL would otherwise
-// move the sticky sessions, so such a failure counts towards the usual threshold.
-func refutesRecalled(p Party) bool {
-	return !dependsOnURL(p) || p == PartyTimeout || p == PartyProxyProtocol
-}
-
 // passOnProbe tells later runs of a probe that has ended.
 func (e *Engine) passOnProbe(ctx context.Context, p *probe) {
 	switch runs := e.runs.Load(); {

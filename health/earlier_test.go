@@ -22,6 +22,7 @@ type laterRun struct {
 	probes   atomic.Int32
 	failNext atomic.Bool
 	urlFails atomic.Bool
+	broken   atomic.Int32 // the port of a proxy that answers like a failing URL
 	stop     context.CancelFunc
 }
 
@@ -29,7 +30,7 @@ type laterRun struct {
 func startLaterRun(t *testing.T, age time.Duration, failing, silent int32) *laterRun {
 	r := &laterRun{verdicts: carryover.NewVerdicts()}
 	var err error
-	r.Engine, err = health.New(health.Config{Prober: health.ProberFunc(func(ctx context.Context, _ health.Target) health.Result {
+	r.Engine, err = health.New(health.Config{Prober: health.ProberFunc(func(ctx context.Context, target health.Target) health.Result {
 		n := r.probes.Add(1)
 		if n <= silent {
 			<-ctx.Done()
@@ -38,7 +39,7 @@ func startLaterRun(t *testing.T, age time.Duration, failing, silent int32) *late
 		if n <= failing+silent || r.failNext.Swap(false) {
 			return health.Result{Party: health.PartyDial}
 		}
-		if r.urlFails.Load() {
+		if r.urlFails.Load() || target.Port == int(r.broken.Load()) {
 			return health.Result{Party: health.PartyProxyRefusal}
 		}
 		return health.Result{OK: true}
@@ -47,7 +48,7 @@ func startLaterRun(t *testing.T, age time.Duration, failing, silent int32) *late
 	earlier := map[string]carryover.Verdict{}
 	for i := range listedProxies {
 		earlier[strconv.Itoa(i)] = carryover.Verdict{Healthy: true, At: time.Now().Add(-age)}
-		testenv.Check(t, r.Set(health.Target{Key: strconv.Itoa(i), Host: "proxy.test", Port: 1, Sparing: true}))
+		testenv.Check(t, r.Set(health.Target{Key: strconv.Itoa(i), Host: "proxy.test", Port: 1 + i, Sparing: true}))
 	}
 	ctx, cancel := context.WithCancel(carryover.NewContext(t.Context(), r.verdicts))
 	done := make(chan struct{})
@@ -171,5 +172,23 @@ func TestOutageOfTheProbeURLTakesTheUsualThresholdInALaterRun(t *testing.T) {
 		r.urlFails.Store(true)
 		expectAfter(2*time.Second, health.Healthy)
 		expectAfter(90*time.Second, health.Unhealthy)
+	})
+}
+
+func TestFailureThatOtherProxiesLackRefutesAnEarlierVerdict(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := startLaterRun(t, time.Minute, 0, 0)
+		key := "0"
+		r.broken.Store(1)
+		if s, _ := r.Snapshot(key, ""); !s.Stale { // it has had the fresh probe
+			key = "1"
+			r.broken.Store(2)
+		}
+
+		r.Confirm(key)
+		<-time.After(100 * time.Millisecond)
+		if s, _ := r.Snapshot(key, ""); s.Verdict != health.Unhealthy {
+			t.Errorf("the proxy is %s, want unhealthy", s.Verdict)
+		}
 	})
 }

@@ -35,6 +35,8 @@ type Engine struct {
 	schedule schedule
 	urls     urlTable
 	packer   packer
+	refused  map[*entry]bool        // the targets whose vendor has refused the account at their last probe
+	controls map[controlKind]string // the keys of the targets that have passed last; only in a run with a command
 
 	demand, fallbackDemand demand
 }
@@ -54,6 +56,8 @@ func New(cfg Config) (*Engine, error) {
 		urls:     urlTable{},
 		schedule: schedule{failingSlots: (cfg.Workers + 1) / 2},
 		entries:  map[string]*entry{},
+		refused:  map[*entry]bool{},
+		controls: map[controlKind]string{},
 		overdue:  overdueCalls{of: map[probed]int{}},
 
 		demand:         demand{latest: time.Now()},
@@ -135,6 +139,7 @@ func (e *Engine) Remove(key string) {
 	}
 	e.urls.remove(known)
 	e.events.remove(key)
+	delete(e.refused, known)
 	if runs := e.runs.Load(); runs != nil {
 		runs.Forget(key)
 	}

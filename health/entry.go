@@ -2,10 +2,7 @@ package health
 
 import (
 	"math/rand/v2"
-	"strings"
 	"time"
-
-	"github.com/proxyfleet/fleet/internal/network/dial"
 )
 
 // entry is a target that the engine knows. It is either in the schedule or being probed, so no target is probed twice at once.
@@ -87,11 +84,4 @@ func (e *entry) count(r Result) {
 func (e *entry) excuse() {
 	e.refusals.before.excuse(e.target.check.SuccessThreshold)
 	e.tally = e.refusals.before
-}
-
-// confirmsAccountError reports whether a vendor has refused the account for a probe after traffic has failed too. That makes several
-// destinations, so further probes would add nothing. A probe that has passed in between has refuted that traffic.
-func (e *entry) confirmsAccountError(r Result) bool {
-	rejected := r.Party == PartyProxyRefusal && strings.Contains(r.Message, dial.MayRefuseAccount)
-	return e.confirm == verifyingProbes && (r.Party == PartyProxyTraffic || r.Party == PartyProxyAuth || rejected)
 }

@@ -76,7 +76,7 @@ func (e *Engine) keepsExit(ctx context.Context, p *probe, t Target, address stri
 
 func (e *Engine) requestExit(ctx context.Context, p *probe, t Target) *observation {
 	r := e.requestThroughExits(ctx, t)
-	p.exitBytes += r.Bytes
+	p.extraBytes += r.Bytes
 	switch address, err := netip.ParseAddr(r.Exit); {
 	case !r.OK:
 		return &observation{problem: r.Message}

@@ -124,7 +124,7 @@ func (e *Engine) spareIdle(now time.Time) {
 }
 
 // reviewStale follows a counted probe. Once requests want a stale target, it is probed without a pause until its verdict is certain.
-func (e *Engine) reviewStale(known *entry, now time.Time) {
+func (e *Engine) reviewStale(known *entry, urlFails bool, now time.Time) {
 	switch {
 	case !known.stale: // a failure while no request wants the target casts more doubt than a spared probe
 		if known.tally.verdict == Healthy && known.tally.failed > 0 && known.confirm == 0 && e.idleGap(known, now) > 0 {
@@ -135,7 +135,7 @@ func (e *Engine) reviewStale(known *entry, now time.Time) {
 		e.setStale(known, false)
 	case !known.wanted:
 		e.demandOf(known.target.check.Fallback).spared = true
-	case known.tally.failed == 0, known.tally.recalled: // probes without a pause would all meet one outage of the URL
+	case known.tally.failed == 0, urlFails: // Probes without a pause would all meet one outage of the URL.
 		e.setStale(known, false)
 	default:
 		known.dueBy(now)

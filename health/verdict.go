@@ -35,7 +35,7 @@ type tally struct {
 	window         window
 	unstable       bool
 	refused        bool // the last failure was an unexpected status
-	recalled       bool // only an earlier run has found it healthy
+	recalled       bool // only an earlier run has found it healthy, which one failure refutes
 }
 
 // pass counts a success.
@@ -62,7 +62,7 @@ func (t *tally) fail(threshold int, party Party) {
 	if n := t.window.last(unstableWindow).failures(); n >= unstableFailures && n > t.failed {
 		t.verdict, t.unstable = Unhealthy, true
 	}
-	if t.failed >= threshold || t.recalled && refutesRecalled(party) {
+	if t.failed >= threshold || t.recalled {
 		t.verdict = Unhealthy
 	}
 }

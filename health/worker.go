@@ -13,14 +13,15 @@ import (
 
 // probe is a running probe.
 type probe struct {
-	entry     *entry
-	target    Target // as it was at the start
-	priority  priority
-	started   time.Time
-	cancel    context.CancelFunc
-	exitDue   bool
-	exitBytes int64 // of the request for the exit URL
-	abandoned bool  // its result must be dropped
+	entry      *entry
+	target     Target // as it was at the start
+	priority   priority
+	started    time.Time
+	cancel     context.CancelFunc
+	exitDue    bool
+	extraBytes int64 // of the requests beside those that decide it, such as for the exit URL
+	urlFails   bool  // a control probe through another proxy has failed in the same way
+	abandoned  bool  // its result must be dropped
 }
 
 // logLine is a line to log once the engine's lock is released.
@@ -51,6 +52,7 @@ func (e *Engine) work(ctx context.Context) {
 				continue
 			}
 			results := e.probe(probeCtx, p.target)
+			results = e.controlRecalled(probeCtx, p, results)
 			for _, line := range e.finish(ctx, p, results, e.observe(probeCtx, p, decisive(results))) {
 				e.cfg.Logger.Log(ctx, line.level, line.message, line.args...) //nolint:sloglint // each logLine has a literal message
 			}
@@ -154,14 +156,18 @@ func (e *Engine) finish(ctx context.Context, p *probe, results []Result, seen *o
 		delete(g.blamed, known) // its result is counted below
 		log = append(log, e.suspicionChanged(g, now)...)
 	}
+	e.noteControl(p, r)
 	known.count(r)
+	e.reviewAccount(known, r, now)
 	known.noteConnection(results)
-	e.reviewStale(known, now)
+	e.reviewStale(known, p.urlFails, now)
 	if r.OK && known.confirm > 0 {
-		known.confirm--
+		if !known.hurried { // A probe that began before Verify refutes nothing.
+			known.confirm--
+		}
 		e.events.push(p.target.Key, false)
 	}
-	r.Bytes = p.exitBytes
+	r.Bytes = p.extraBytes
 	for _, each := range results {
 		r.Bytes += each.Bytes
 	}
