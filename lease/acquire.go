@@ -153,8 +153,12 @@ func (m *Memory) tryGrant(r *request, probe probeWait, now time.Time) (acquireRe
 	if first := m.requests[r.ID]; first != nil {
 		return m.repeat(first, r), nil
 	}
+	s := m.sessions.of(r)
+	if w := m.refused.waitFor(m.members.ofSession(s), r, probe, now); w.check != nil {
+		return acquireResult{probe: w}, nil
+	}
 	proxies, refusal := m.choose(r, now)
-	if m.earlier != nil && m.sessions.of(r) == nil && r.Follows == "" {
+	if m.earlier != nil && s == nil && r.Follows == "" {
 		w := m.earlier.waitForUnused(r, proxies, refusal, probe, now)
 		if w.check != nil {
 			return acquireResult{probe: w}, nil
@@ -355,6 +359,9 @@ func (m *Memory) grant(proxies []*member, r *request, now time.Time) acquireResu
 		m.sessions.attach(s, leases[0], now)
 	} else if s != nil {
 		previous = m.sessions.join(s, leases[0], now)
+		if m.refused.has(m.members.ofSession(previous)) {
+			leases[0].leftRefused = previous
+		}
 	}
 	leases[0].chooseExit(r, &m.leases, now)
 	if r.ID != "" {

@@ -41,6 +41,7 @@ func (m *Memory) Set(c Candidate) {
 	}
 	m.failures.update(p, &c, now)
 	m.stale.update(p, &c)
+	m.refused.update(p, &c)
 	p.candidate, p.known = &c, true
 	p.setClosures(&m.closures)
 	m.cooldowns.setExits(p)
@@ -81,6 +82,7 @@ func (m *Memory) Remove(key string) {
 	if p := m.members[key]; p != nil && p.known {
 		m.cooldowns.leaveExits(p)
 		m.stale.update(p, nil)
+		m.refused.update(p, nil)
 		m.failures.forget(p)
 		m.lags.forget(p)
 		m.results.forget(p)

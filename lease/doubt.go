@@ -1,6 +1,13 @@
 package lease
 
-import "github.com/proxyfleet/fleet/internal/request/history/shared"
+import (
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/request/history/shared"
+)
+
+// maxDoubt is how long a request may wait for the probe that it has asked for.
+const maxDoubt = 5 * time.Second
 
 // A proxy that rejects a request may refuse the account, or only that destination. A report of
 // Failed would penalize it in both cases, so the request asks for a probe instead. The proxy
@@ -29,17 +36,31 @@ func (m sharedStore) probeState(lease string, begin bool) (_ shared.ProbeState, 
 		return shared.NoFailure, ""
 	}
 
-	switch pending := p.candidate.Probed.Before(p.doubted); {
+	switch {
 	case !p.candidate.Healthy:
+		m.returnSession(m.leases.findOpen(lease))
 		return shared.ProbeFailed, ""
-	case pending && now.Sub(p.asked) < probePause:
+	case p.isDoubted() && now.Sub(p.doubted) < maxDoubt:
 		return shared.ProbePending, ""
-	case pending: // The verdict may need several failed probes.
-	case begin:
-		p.doubted = now
-	default:
+	case !begin:
 		return shared.NoFailure, ""
 	}
+	p.doubted = now
 	p.asked = now
 	return shared.ProbePending, p.candidate.Key
+}
+
+// isDoubted reports whether a healthy proxy has rejected a request, and has passed no probe since.
+func (p *member) isDoubted() bool {
+	return p.known && p.candidate.Healthy && p.candidate.Probed.Before(p.doubted)
+}
+
+// returnSession undoes the move of a session from one refused proxy to another. h may be nil.
+func (m *Memory) returnSession(h *held) {
+	if h == nil || h.leftRefused == nil {
+		return
+	}
+	m.sessions.undoJoin(h.leftRefused, h.id)
+	m.refused.renewGrace(m.members.ofSession(h.leftRefused))
+	h.leftRefused = nil
 }

@@ -29,7 +29,8 @@ type held struct {
 	spread  bool            // see Request.Spread; not logged
 	follows bool            // see Request.Follows
 
-	siblingBanned bool // another lease of its session has reported a ban of its exit; not logged
+	leftRefused   *session // the session before this lease moved it from a refused proxy, or nil; not logged
+	siblingBanned bool     // another lease of its session has reported a ban of its exit; not logged
 
 	fallback    *fallbackUse // nil on a regular proxy
 	hasFallback bool         // see Lease.HasFallback

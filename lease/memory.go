@@ -19,7 +19,7 @@ import (
 // The files of this package, by the question that they answer:
 //
 //   - What are the contracts? store.go, policy.go, log.go
-//   - Which proxies exist, and which work? member.go, failures.go, doubt.go, stale.go, closure.go
+//   - Which proxies exist, and which work? member.go, failures.go, doubt.go, refused.go, stale.go, closure.go
 //   - Which proxy does a request get? acquire.go, rule.go, fallback.go, direct.go, owners.go, internal/index
 //   - Which proxy does a session keep? session.go, sessiontable.go, vendor.go
 //   - Who waits, and in which order? wait.go, waitqueue.go, rounds.go
@@ -50,6 +50,7 @@ type Memory struct {
 
 	activity activity
 	stale    staleTable
+	refused  refusedProxies
 	history  shared.Slot
 
 	mu        sync.Mutex
@@ -124,6 +125,7 @@ func NewMemory(c Config) (*Memory, error) {
 	m.config.Active = m.direct.active(c.Active)
 	m.activity = activity{tell: m.config.Active, always: c.Confirm == nil}
 	m.stale = staleTable{config: &m.config, rules: &m.rules, members: m.members, index: m.index, touched: &m.touched, waiting: &m.waiting, locked: m.locked}
+	m.refused = refusedProxies{stale: &m.stale, graces: map[*member]*check{}}
 	sharedStore{m}.fill(&m.history)
 	m.throttle.paces.Recorder = func(key string) decision.Recorder { return m.recorder(targetKey(key)) }
 	m.alarm.ring = m.onAlarm

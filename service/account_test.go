@@ -13,6 +13,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/proxyfleet/fleet/discovery/client"
 	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/internal/pause"
@@ -37,6 +39,7 @@ type account struct {
 	service      *service.Service
 	client       http.Client
 	ended        atomic.Bool
+	probeURLDown atomic.Bool
 	probes, open atomic.Int32
 }
 
@@ -102,6 +105,9 @@ func (a *account) startFleet(p accountPlan, n *mocknet.Network, list string) {
 	d.Sources.Lists.HealthCheck = proxy.HealthCheck{URL: "http://probe.test/", ExpectedStatus: []int32{200}}
 	prober := health.ProberFunc(func(ctx context.Context, target health.Target) health.Result {
 		a.probes.Add(1)
+		if a.probeURLDown.Load() {
+			return health.Result{Party: health.PartyTarget}
+		}
 		if a.ended.Load() {
 			target.URL = "https://probe.test/" // it is rejected at CONNECT, so the site needs no TLS
 		}
@@ -254,4 +260,60 @@ func TestConnectionLimitDoesNotStallCrawl(t *testing.T) {
 			}
 		})
 	}
+}
+
+// proxyOf returns the proxy that serves a page, in a session unless that is empty.
+func (a *account) proxyOf(session string) string {
+	req, _ := http.NewRequestWithContext(leasehttp.WithSession(a.t.Context(), session), http.MethodGet, "http://shop.test/"+session, nil)
+	resp, err := a.client.Do(req)
+	if err != nil {
+		return err.Error()
+	}
+	defer resp.Body.Close()
+	return leasehttp.Served(resp)
+}
+
+func TestSessionsKeepTheirProxiesAcrossARefusedAccount(t *testing.T) {
+	for _, refusal := range []time.Duration{2 * time.Second, 40 * time.Second} {
+		accountPlan{proxies: 10, status: 407}.run(t, func(t *testing.T, a *account) {
+			proxies := func() (of [8]string) {
+				var all sync.WaitGroup
+				for i := range of {
+					all.Go(func() { of[i] = a.proxyOf(fmt.Sprint("login", i)) })
+				}
+				all.Wait()
+				return of
+			}
+
+			before := proxies()
+			a.endFor(refusal)
+			if diff := cmp.Diff(before, proxies()); diff != "" {
+				t.Errorf("a refusal of %v moves sessions (-before +after):\n%s", refusal, diff)
+			}
+		})
+	}
+}
+
+func TestProxiesOfARefusedAccountReturnTogether(t *testing.T) {
+	accountPlan{proxies: 20, status: 407}.run(t, func(t *testing.T, a *account) {
+		a.endFor(2 * time.Second)
+		a.crawl(8, 16, oneShop)
+
+		used := map[string]bool{}
+		for range 20 {
+			used[a.proxyOf("")] = true
+		}
+		if len(used) != 20 {
+			t.Errorf("20 pages after the refusal use %d proxies, want 20", len(used))
+		}
+	})
+}
+
+func TestFailingProbeURLConfirmsNoRefusedAccount(t *testing.T) {
+	accountPlan{proxies: 2, status: 403}.run(t, func(t *testing.T, a *account) {
+		a.probeURLDown.Store(true)
+		if lost := a.crawl(4, 100, halfForbidden); lost != 50 {
+			t.Errorf("lost %d pages, want the 50 forbidden pages", lost)
+		}
+	})
 }

@@ -22,6 +22,9 @@ const (
 	// accountPause, times the attempts so far, is the pause before a request tries the next proxy
 	// of a refused account. It spreads maxExcused attempts over two minutes.
 	accountPause = 25 * time.Millisecond
+	// refusedBeforeFallback is how many proxies of a refused account a request tries before it asks
+	// for a fallback proxy.
+	refusedBeforeFallback = 3
 )
 
 // accounts tells a vendor that refuses the account from one that forbids a destination. Both

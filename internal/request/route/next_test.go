@@ -31,8 +31,13 @@ func TestNext(t *testing.T) {
 		facts
 		want step
 	}{
-		"403":                         {facts{Result: result{Kind: forbidden}}, elsewhere},
-		"403 at the last attempt":     {facts{Result: result{Kind: forbidden}, attempts: 4}, finish},
+		"403":                     {facts{Result: result{Kind: forbidden}}, elsewhere},
+		"403 at the last attempt": {facts{Result: result{Kind: forbidden}, attempts: 4}, finish},
+		"refused account":         {facts{awaitsAccount: true, mayFallBack: true}, again},
+		"refused account, third time": {
+			facts{awaitsAccount: true, mayFallBack: true, attempts: 3}, step{again: true, pause: 2 * accountPause, fallback: leasing.AskingFirst},
+		},
+
 		"dead proxy":                  {facts{Result: result{Kind: classify.Unusable}, fault: lease.Failed}, elsewhere},
 		"dead proxy, broken URL":      {facts{Result: result{Kind: classify.Unusable}, fault: lease.Failed, broken: true}, elsewhere},
 		"reported ban":                {facts{Result: result{Kind: forbidden}, fault: lease.Banned}, again},
