@@ -1,6 +1,7 @@
 package health
 
 import (
+	"net/http"
 	"strings"
 	"time"
 
@@ -24,10 +25,16 @@ func (e *entry) confirmsAccountError(r Result) bool {
 	case PartyProxyRefusal:
 		return strings.Contains(r.Message, dial.MayRefuseAccount)
 	case PartyStatus: // The answer to an http URL may be the proxy's own.
-		return dial.IsRejection(r.StatusCode, "") && strings.HasPrefix(e.target.check.urls()[0], "http:")
+		return isOfAllowlist(r.StatusCode) && strings.HasPrefix(e.target.check.urls()[0], "http:")
 	default:
 		return false
 	}
+}
+
+// isOfAllowlist reports whether vendors refuse unknown clients with a status: 403, or a number of
+// their own such as 491. Any other 4xx is more likely to come from the probe URL.
+func isOfAllowlist(status int) bool {
+	return status == http.StatusForbidden || http.StatusText(status) == "" && dial.IsRejection(status, "")
 }
 
 // reviewAccount follows a counted probe. One failure makes a proxy unhealthy if its account is refused,

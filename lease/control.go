@@ -106,6 +106,7 @@ func (m *Memory) Stop() {
 	m.stopped = ErrStopped
 	m.waiting.fail(ErrStopped)
 	m.stale.stop()
+	m.refused.stop()
 }
 
 // SetTargets replaces the rules. They apply immediately, also to waiting requests. Open leases stay open and count towards the new

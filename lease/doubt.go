@@ -61,6 +61,5 @@ func (m *Memory) returnSession(h *held) {
 		return
 	}
 	m.sessions.undoJoin(h.leftRefused, h.id)
-	m.refused.renewGrace(m.members.ofSession(h.leftRefused))
 	h.leftRefused = nil
 }

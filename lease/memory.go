@@ -221,6 +221,7 @@ func (m *Memory) stopIfFinal(ctx context.Context, err error) error {
 	m.stopped, m.logFailed = cmp.Or(m.stopped, ErrNotReady), true
 	m.waiting.fail(ErrNotReady)
 	m.stale.stop()
+	m.refused.stop()
 	return fmt.Errorf("%w: its log failed: %w", ErrNotReady, err)
 }
 

@@ -27,8 +27,10 @@ func (t *refusedProxies) update(p *member, next *Candidate) {
 	case next.Healthy:
 		t.stale.end(grace)
 		delete(t.graces, p)
-		for other := range t.graces { // They are about to recover too.
-			t.renewGrace(other)
+		for other, c := range t.graces { // They are about to recover too.
+			if !c.running() {
+				t.beginGrace(other)
+			}
 		}
 	}
 }
@@ -39,10 +41,10 @@ func (t *refusedProxies) beginGrace(p *member) {
 	t.graces[p] = c
 }
 
-// renewGrace lets the sessions of a refused proxy wait once more. p may be nil.
-func (t *refusedProxies) renewGrace(p *member) {
-	if t.has(p) && !t.graces[p].running() {
-		t.beginGrace(p)
+// stop ends all waits, so that their requests learn that the store has stopped.
+func (t *refusedProxies) stop() {
+	for _, c := range t.graces {
+		t.stale.end(c)
 	}
 }
 

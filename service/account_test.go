@@ -2,6 +2,7 @@ package service_test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -20,6 +21,7 @@ import (
 	"github.com/proxyfleet/fleet/internal/pause"
 	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
+	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/leasehttp"
 	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/service"
@@ -106,7 +108,7 @@ func (a *account) startFleet(p accountPlan, n *mocknet.Network, list string) {
 	prober := health.ProberFunc(func(ctx context.Context, target health.Target) health.Result {
 		a.probes.Add(1)
 		if a.probeURLDown.Load() {
-			return health.Result{Party: health.PartyTarget}
+			return health.Result{Party: health.PartyStatus, StatusCode: http.StatusNotFound}
 		}
 		if a.ended.Load() {
 			target.URL = "https://probe.test/" // it is rejected at CONNECT, so the site needs no TLS
@@ -314,6 +316,26 @@ func TestFailingProbeURLConfirmsNoRefusedAccount(t *testing.T) {
 		a.probeURLDown.Store(true)
 		if lost := a.crawl(4, 100, halfForbidden); lost != 50 {
 			t.Errorf("lost %d pages, want the 50 forbidden pages", lost)
+		}
+	})
+}
+
+func TestSessionWaitsOnlyOnceForItsRefusedProxy(t *testing.T) {
+	accountPlan{proxies: 10, status: 407}.run(t, func(t *testing.T, a *account) {
+		a.proxyOf("login")
+		a.endFor(20 * time.Second)
+		tried := make(chan int, 1)
+		time.AfterFunc(10*time.Second, func() {
+			_, err := a.service.Leases().Acquire(t.Context(), lease.Request{})
+			if none, ok := errors.AsType[*lease.NoMatch](err); ok {
+				tried <- none.Unhealthy
+			}
+			close(tried)
+		})
+
+		a.proxyOf("login")
+		if got := <-tried; got != 10 {
+			t.Errorf("after 10s a refusal names %d unhealthy proxies, want all 10 to have been tried", got)
 		}
 	})
 }
