@@ -98,8 +98,11 @@ func (e *Error) Rejected() bool {
 }
 
 // IsRejection is [Error.Rejected] for a proxy's own HTTP answer. Vendors use many statuses for an
-// ended plan or an unknown client address, so only those for a passing overload are left out.
+// ended plan or an unknown client address, so any 4xx counts unless it names another cause.
 func IsRejection(status int, sign Sign) bool {
+	if sign == Denied { // Vendors mark the 403 of their allowlists in the same way.
+		return status == http.StatusForbidden
+	}
 	passing := sign == Busy || status == statusBusy || status == http.StatusTooManyRequests || status == http.StatusRequestTimeout
 	return sign.OfAccount() || status/100 == 4 && !passing
 }
