@@ -18,7 +18,7 @@ func TestFutility(t *testing.T) {
 		"a slowdown that has helped":       {0.03, 0.03, time.Second, false},
 		"refused addresses are not served": {0.5, 1, time.Second, false},
 	} {
-		var f Futility
+		var f Slowdown
 		var refused [50]bool // by address
 		dice, last, shown := rand.New(rand.NewPCG(1, 2)), false, false
 		for i := range 300 {
@@ -27,10 +27,10 @@ func TestFutility(t *testing.T) {
 			f.NoteTimes(c.waited, time.Second/2)
 			f.Note(now, before)
 			if now && !last {
-				f.NoteLone(f.IsSlowed(), time.Unix(int64(i+1), 0))
+				f.NoteIsolated(f.IsSlowed(), time.Unix(int64(i+1), 0))
 			}
 			refused[i%len(refused)], last = now, now
-			shown = shown || f.IsShown()
+			shown = shown || f.IsIneffective()
 		}
 		if shown != c.futile {
 			t.Errorf("%s: futile is %v", name, shown)
@@ -58,16 +58,16 @@ func TestChanceNoticesOnlyAClearChange(t *testing.T) {
 
 func TestRefusedRetriesAreNoChance(t *testing.T) {
 	for retries, futile := range map[float64]bool{0.3: true, 0.8: false} {
-		var f Futility
+		var f Slowdown
 		dice := rand.New(rand.NewPCG(1, 2))
 		for i := range 300 {
 			f.NoteTimes(time.Second, time.Second/2)
 			f.Note(i%2 == 0, i%4 < 2)
-			f.NoteLone(true, time.Unix(int64(i+1), 0))
+			f.NoteIsolated(true, time.Unix(int64(i+1), 0))
 			f.NoteTry(dice.Float64() < 0.3, false)
 			f.NoteTry(dice.Float64() < retries, true)
 		}
-		if f.IsShown() != futile {
+		if f.IsIneffective() != futile {
 			t.Errorf("with %v of the retries refused, futile is %v", retries, !futile)
 		}
 	}

@@ -22,20 +22,20 @@ const (
 // Sample counts the refusals among some attempts.
 type Sample struct{ Refusals, Attempts int }
 
-// Doubt is how readily refusals are taken for more than chance: about the share of wrong results at a site's first refusals.
-type Doubt float64
+// Threshold is how readily refusals are taken for more than chance: about the share of wrong results at a site's first refusals.
+type Threshold float64
 
 const (
 	// Slight suits a site that is not known to have a limit.
-	Slight Doubt = 0.02
+	Slight Threshold = 0.02
 	// Strong suits one that is. A single refusal is then enough, unless others have come by chance.
-	Strong Doubt = 1.5
+	Strong Threshold = 1.5
 )
 
 // Excess returns how many times less likely a sample is than chance allows. A result above 1 shows a cause, and one below is not
 // exact. The more refusals the site has had before, the more it takes, because it has then had more occasions for a
 // coincidence.
-func (d Doubt) Excess(s, before Sample) float64 {
+func (d Threshold) Excess(s, before Sample) float64 {
 	if s.Refusals == 0 {
 		return 0
 	}
@@ -88,7 +88,7 @@ type Span struct{ After, Last int }
 type Past struct{ Recent, Long Sample }
 
 // Shows reports whether a sample has too many refusals for both parts of a past.
-func (d Doubt) Shows(s Sample, p Past) bool {
+func (d Threshold) Shows(s Sample, p Past) bool {
 	return d.Excess(s, p.Recent) > 1 && d.Excess(s, p.Long) > 1
 }
 
@@ -110,7 +110,7 @@ func (r Refusals) latest(n, number int) Sample {
 }
 
 // Cluster returns the number from which on the latest refusals are too many for chance, or 0. It is greater than after.
-func (r Refusals) Cluster(after int, d Doubt) (first int) {
+func (r Refusals) Cluster(after int, d Threshold) (first int) {
 	most := 1.0
 	for i, number := range r.Numbers {
 		if number <= after {

@@ -8,7 +8,7 @@ import (
 
 func TestExcess(t *testing.T) {
 	for name, test := range map[string]struct {
-		doubt          Doubt
+		doubt          Threshold
 		sample, before Sample
 		cause          bool
 	}{
