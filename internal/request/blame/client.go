@@ -7,6 +7,10 @@ import (
 // The timeouts of one client differ by less than 1/timeoutJitter of their length.
 const timeoutJitter = 10
 
+const minTimeout = 2 * time.Second
+
+const otherTargetMemory = time.Minute
+
 // client is what a client has got from all targets.
 type client struct {
 	target         digest    // the id of the target of its last page
@@ -32,7 +36,7 @@ func (c *client) servedBesides(target digest) time.Time {
 
 // gaveUp notes that the client has left a request after some time.
 func (c *client) gaveUp(after time.Duration) {
-	if after >= minPatience {
+	if after >= minTimeout {
 		c.steady = (after - c.timeout).Abs() < after/timeoutJitter
 		c.timeout = after
 	}
@@ -40,7 +44,7 @@ func (c *client) gaveUp(after time.Duration) {
 
 // lastStart implements [Visit.LastStart] for a site with a median response time. The client may be nil. At a site with a tight limit, a request
 // that starts too late uses up a turn and brings no page. TestLastStart fails without it.
-func (c *client) lastStart(median time.Duration) (age, doubt time.Duration) {
+func (c *client) lastStart(median time.Duration) (age, lateFor time.Duration) {
 	if c == nil || !c.steady || median == 0 {
 		return 0, 0
 	}

@@ -10,7 +10,9 @@ import (
 )
 
 // A series of unanswered attempts counts only beyond passingFactor times the longest that has passed by itself, or maxPassing.
-const passingFactor, maxPassing = 3, 3
+const transientFactor, maxTransient = 3, 3
+
+const panicLogInterval = 10 * time.Minute
 
 // Page is the part of a history that concerns one URL, or one destination of tunnels.
 type Page struct {
@@ -34,7 +36,7 @@ func (p *Page) unlock() {
 		return
 	}
 	h.targets.evict(p.target)
-	if h.config.Logger != nil && time.Since(h.logged) > seriesMemory {
+	if h.config.Logger != nil && time.Since(h.logged) > panicLogInterval {
 		h.logged = time.Now()
 		h.config.Logger.Error("the history has forgotten a target after a panic; please report this bug", "panic", fault, "stack", string(debug.Stack()))
 	}
@@ -53,28 +55,28 @@ type targetState struct {
 	suspects []string // proxies whose last attempt failed without proof of their fault
 	limited  []string // proxies whose last answer was a rate limit that needed no proof, as under a fixed pace
 
-	passing entry[passingFaults]
+	transient entry[transientFaults]
 }
 
 // passingFaults are the series of unanswered attempts that a page through the same proxy has ended lately. Some sites drop connections or
 // break off bodies at every proxy, and then short series are chance. TestSiteThatBreaksOffCostsNoProxyItsPlace in package route fails
 // without it.
-type passingFaults struct {
+type transientFaults struct {
 	longest int    // up to maxPassing
 	proxy   string // of the latest
 	several bool   // proxies have had one
 }
 
-func (p passingFaults) with(proxy string, series int) passingFaults {
-	return passingFaults{max(p.longest, min(series, maxPassing)), proxy, p.several || (p.proxy != "" && p.proxy != proxy)}
+func (p transientFaults) with(proxy string, series int) transientFaults {
+	return transientFaults{max(p.longest, min(series, maxTransient)), proxy, p.several || (p.proxy != "" && p.proxy != proxy)}
 }
 
 // chance returns the length of a series that shows nothing.
-func (p passingFaults) chance() int {
+func (p transientFaults) chance() int {
 	if !p.several {
 		return 0
 	}
-	return passingFactor * p.longest
+	return transientFactor * p.longest
 }
 
 // pairState is what the recorded requests have shown about one proxy at one target.
@@ -120,7 +122,7 @@ func (p Page) Recall(proxy string) Past {
 	defer p.unlock()
 	pair := h.pairs.get(proxyKey{proxy, p.target.id}, now)
 	url, t := h.urls.get(p.url, now), p.target.state.get(now)
-	unanswered := max(pair.unanswered-t.passing.get(now).chance(), 0)
+	unanswered := max(pair.unanswered-t.transient.get(now).chance(), 0)
 	sameURL := pair.last.url == p.url && url.served > pair.last.request
 	anyURL := unanswered+1 >= anyURLAfter && t.served > pair.last.request
 	return Past{
@@ -159,15 +161,15 @@ func (p Page) Record(attempts []Attempt) {
 	if !url.broken || failures > 1 { // single attempts do not postpone the next comparison
 		h.urls.put(p.url, url, now)
 	}
-	p.target.state = entry[targetState]{value: t, expires: now.Add(seriesMemory)}
+	p.target.state = entry[targetState]{value: t, expires: now.Add(idleMemory)}
 }
 
 func (p Page) recordSuccess(proxy string, t *targetState, now time.Time) {
 	key := proxyKey{proxy, p.target.id}
 	if series := p.h.pairs.get(key, now).unanswered; series > 0 {
-		t.passing.value = t.passing.get(now).with(proxy, series)
-		if series >= t.passing.value.longest { // short series must not keep a long one in memory
-			t.passing.expires = now.Add(seriesMemory)
+		t.transient.value = t.transient.get(now).with(proxy, series)
+		if series >= t.transient.value.longest { // short series must not keep a long one in memory
+			t.transient.expires = now.Add(idleMemory)
 		}
 	}
 	p.h.pairs.put(key, pairState{served: true}, now)

@@ -15,7 +15,7 @@ func TestPanicCostsOnlyItsTarget(t *testing.T) {
 		other.Weigh(c.begin(other, "a200"))
 		for range 2 {
 			c.run(warm)
-			c.visit("").site.usual.count = -2 // the next page indexes with it
+			c.visit("").part.usual.count = -2 // the next page indexes with it
 			c.run("*200")
 			if c.visit("").HasServed() {
 				t.Error("the target is not forgotten")

@@ -46,7 +46,7 @@ func TestRestoredReachIsWidenedOnlyByItsLimit(t *testing.T) {
 
 func TestSavedReachKeepsItsSpelling(t *testing.T) {
 	const text = `reach 1 2 true 0 "refused"`
-	var s site
+	var s part
 	s.decodeReach(text)
 	if got := s.encodeReach(); got != text || s.saved != classify.Unanswered {
 		t.Errorf("got %s with the kind %q, want %s", got, s.saved, text)
