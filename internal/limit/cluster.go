@@ -22,7 +22,8 @@ const (
 // Sample counts the refusals among some attempts.
 type Sample struct{ Refusals, Attempts int }
 
-// Threshold is how readily refusals are taken for more than chance: about the share of wrong results at a site's first refusals.
+// Threshold is the significance threshold for a cluster of refusals. It is about the probability
+// that a site's first random refusals are mistaken for a limit.
 type Threshold float64
 
 const (

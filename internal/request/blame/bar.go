@@ -6,15 +6,17 @@ import (
 	"time"
 )
 
+// maxBars bounds the proxies that are excluded for one URL.
 const maxBars = 16
 
-// Bar keeps one URL from one proxy, because the site has answered with a rate limit.
+// Bar excludes a proxy for one URL until some time, because the site has asked for a wait.
 type Bar struct {
 	Proxy string
 	Until time.Time
 }
 
-// Barred returns the proxies of the bars that have not ended, and the time until the first of them ends.
+// Barred returns the proxies that are still excluded, and the time until the first is allowed
+// again.
 func Barred(bars []Bar) (proxies []string, first time.Duration) {
 	for _, b := range bars {
 		if left := time.Until(b.Until); left > 0 {
@@ -25,15 +27,17 @@ func Barred(bars []Bar) (proxies []string, first time.Duration) {
 	return proxies, first
 }
 
-// Bars returns the bars of the URL and of a spent quota. They may have ended.
+// Bars returns the proxies that the request must not use, because of a Retry-After for its URL or a
+// spent quota of its caller. Some of the bars may have ended.
 func (v *Visit) Bars() []Bar {
 	now := v.lock()
 	defer v.unlock()
 	return append(v.spent(now).bars(), v.h.bars.get(v.url, now)...)
 }
 
-// bar obeys the Retry-After of a rate limit immediately for its URL at its address, whatever the cause turns out to be. A site may punish a
-// client that asks again too early. TestBars fails without it.
+// bar excludes the proxy of a 429 for the request's URL until the Retry-After has passed. It does
+// not wait for the cause to be known, because a site may punish a client that asks again too early.
+// TestBars fails without this rule.
 func (v *Visit) bar(a Answer, now time.Time) {
 	if a.isTooMany() && a.RetryAfter > 0 {
 		bars := slices.DeleteFunc(slices.Clone(v.h.bars.get(v.url, now)), func(b Bar) bool { return b.Proxy == a.Proxy })

@@ -8,20 +8,25 @@ import (
 	"github.com/proxyfleet/fleet/internal/decision"
 )
 
-// suspectTime is how long an address that gets only block pages is offered last, before it gets another request.
+// suspectTime is how long an address that gets only block pages is offered last, before it gets
+// another request.
 const suspectTime = 30 * time.Second
 
+// maxBlockPageProxies bounds the proxies that are offered last at one part.
 const maxBlockPageProxies = 64
 
+// goodPageMemory is how recently some proxy must have got a good page, for block pages to be blamed
+// on an address.
 const goodPageMemory = 30 * time.Second
 
-// blockPageProxies are the proxies that get only suspected block pages while others get good ones. They are offered last.
+// blockPageProxies are the proxies that get only suspected block pages while others get good ones.
+// They are offered last.
 type blockPageProxies struct {
 	until map[string]time.Time
 	good  time.Time // when the site has last served a good page
 }
 
-// list returns the proxies whose time is not over.
+// list returns the proxies that are offered last at present, and forgets the others.
 func (b *blockPageProxies) list(now time.Time) []string {
 	if len(b.until) == 0 {
 		return nil
@@ -30,8 +35,9 @@ func (b *blockPageProxies) list(now time.Time) []string {
 	return slices.Collect(maps.Keys(b.until))
 }
 
-// note applies a page through a proxy. Some sites answer blocked addresses, such as those of one country, with a page that has status 200.
-// TestProxiesWithBlockPagesAreOfferedLast fails without it.
+// note records whether a proxy has got a suspected block page or a good page. Some sites answer
+// blocked addresses, for example from one country, with a page that has status 200.
+// TestProxiesWithBlockPagesAreOfferedLast fails without this rule.
 func (b *blockPageProxies) note(proxy string, a *address, suspected bool, log decision.Recorder, now time.Time) {
 	if !suspected {
 		b.good, a.blockPages = now, 0
@@ -41,6 +47,7 @@ func (b *blockPageProxies) note(proxy string, a *address, suspected bool, log de
 	if b.until == nil {
 		b.until = map[string]time.Time{}
 	}
+
 	a.blockPages++
 	if b.expectsBlockPage(a, now) && len(b.until) < maxBlockPageProxies {
 		if b.until[proxy].IsZero() {
@@ -52,7 +59,8 @@ func (b *blockPageProxies) note(proxy string, a *address, suspected bool, log de
 	}
 }
 
-// doubts reports whether the next page of an address is likely to be a block page too.
+// expectsBlockPage reports whether an address has got two suspected block pages in a row, while the
+// site still serves good pages.
 func (b *blockPageProxies) expectsBlockPage(a *address, now time.Time) bool {
 	return a.blockPages > 1 && now.Sub(b.good) < goodPageMemory
 }

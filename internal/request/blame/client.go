@@ -4,20 +4,28 @@ import (
 	"time"
 )
 
-// The timeouts of one client differ by less than 1/timeoutJitter of their length.
+// Two requests count as ended by the same timeout if their durations differ by less than
+// 1/timeoutJitter.
 const timeoutJitter = 10
 
+// minTimeout is the shortest time after which a cancelled request is taken for a client's timeout.
 const minTimeout = 2 * time.Second
 
+// otherTargetMemory is how long after a page a client still counts as crawling that page's target.
 const otherTargetMemory = time.Minute
 
-// client is what a client has got from all targets.
+// client records when a client got its latest pages from any target, and after what time it gives
+// up a request.
 type client struct {
-	target         digest    // the id of the target of its last page
-	served, before time.Time // the times of that, and of the last page of another target
+	target digest // the id of the target of its last page
+	// served is the time of the client's last page, and before the time of its last page from
+	// another target.
+	served, before time.Time
 
-	timeout time.Duration // after which it has last given up
-	steady  bool          // it has done so after about the same time before
+	// timeout is the age of the request that the client gave up last. If the request before had
+	// about the same age, steady is true.
+	timeout time.Duration
+	steady  bool
 }
 
 func (c *client) serve(target digest, now time.Time) {
@@ -42,8 +50,9 @@ func (c *client) gaveUp(after time.Duration) {
 	}
 }
 
-// lastStart implements [Visit.LastStart] for a site with a median response time. The client may be nil. At a site with a tight limit, a request
-// that starts too late uses up a turn and brings no page. TestLastStart fails without it.
+// lastStart implements [Visit.LastStart], given the site's median response time. The client may be
+// nil. At a site with a tight limit, a request that starts just before its client gives up uses up
+// the limit and brings no page. TestLastStart fails without this rule.
 func (c *client) lastStart(median time.Duration) (age, lateFor time.Duration) {
 	if c == nil || !c.steady || median == 0 {
 		return 0, 0

@@ -9,25 +9,29 @@ import (
 	"github.com/proxyfleet/fleet/lease"
 )
 
-// A series of unanswered attempts counts only beyond passingFactor times the longest that has passed by itself, or maxPassing.
+// Where proxies recover from unanswered attempts by themselves, a proxy may fail transientFactor
+// times as often in a row before its failures count. A recovery counts as at most maxTransient
+// failures.
 const transientFactor, maxTransient = 3, 3
 
+// panicLogInterval is the least time between two logged panics.
 const panicLogInterval = 10 * time.Minute
 
-// Page is the part of a history that concerns one URL, or one destination of tunnels.
+// Page gives access to the history of one URL, or of one destination of tunnels.
 type Page struct {
 	h      *History
 	target *target
 	url    digest
 }
 
-// lock locks the history, and returns the time after any wait for that.
+// lock locks the history, and returns the time at which it got the lock.
 func (p *Page) lock() (now time.Time) {
 	p.h.mu.Lock()
 	return time.Now()
 }
 
-// unlock must be deferred, because it also recovers from a panic. The panic may have left the target half changed, so that is evicted.
+// unlock unlocks the history. It must be deferred, because it also recovers from a panic. It then
+// evicts the target, which the panic may have left half changed.
 func (p *Page) unlock() {
 	h := p.h
 	defer h.mu.Unlock()
@@ -35,6 +39,7 @@ func (p *Page) unlock() {
 	if fault == nil {
 		return
 	}
+
 	h.targets.evict(p.target)
 	if h.config.Logger != nil && time.Since(h.logged) > panicLogInterval {
 		h.logged = time.Now()
@@ -58,20 +63,21 @@ type targetState struct {
 	transient entry[transientFaults]
 }
 
-// passingFaults are the series of unanswered attempts that a page through the same proxy has ended lately. Some sites drop connections or
-// break off bodies at every proxy, and then short series are chance. TestSiteThatBreaksOffCostsNoProxyItsPlace in package route fails
-// without it.
+// transientFaults records how many unanswered attempts in a row proxies have lately recovered from.
+// Some sites drop connections or break off bodies at every proxy, and a short series is then no
+// fault of a proxy. TestSiteThatBreaksOffCostsNoProxyItsPlace in package route fails without this
+// rule.
 type transientFaults struct {
-	longest int    // up to maxPassing
-	proxy   string // of the latest
-	several bool   // proxies have had one
+	longest int    // the longest series that a proxy recovered from, up to maxTransient
+	proxy   string // the proxy that recovered last
+	several bool   // more than one proxy has recovered
 }
 
 func (p transientFaults) with(proxy string, series int) transientFaults {
 	return transientFaults{max(p.longest, min(series, maxTransient)), proxy, p.several || (p.proxy != "" && p.proxy != proxy)}
 }
 
-// chance returns the length of a series that shows nothing.
+// chance returns how many unanswered attempts in a row are normal at the target.
 func (p transientFaults) chance() int {
 	if !p.several {
 		return 0
@@ -96,15 +102,17 @@ type failure struct {
 
 // Advice is how to spend the attempts of a request.
 type Advice struct {
-	// Once means that the URL or the caller has just failed everywhere, so that the first failure without a fault is final.
+	// Once means that the URL or the caller has just failed through every proxy tried. The request
+	// is then retried only if the proxy itself fails.
 	Once bool
-	// AvoidFirst and AvoidLater are the proxies that the first attempt and the retries use only if no other is free. They must
-	// not be changed.
+	// AvoidFirst and AvoidLater are the proxies that the first attempt and the retries use only if
+	// no other is free. They must not be changed.
 	AvoidFirst, AvoidLater []string
 }
 
-// Advise returns the advice for a new request. A suspect gets first attempts again once the target answers, and the retry then compares it with
-// a proxy that works. A site that is down would otherwise use up the attempts of every request. TestCases fails without it.
+// Advise returns the advice for a new request. While the target fails, first attempts avoid the
+// proxies that failed last. Once it answers, these proxies get first attempts again, and a retry
+// compares them with a proxy that works. TestCases fails without this rule.
 func (p Page) Advise() Advice {
 	h, now := p.h, p.lock()
 	defer p.unlock()
@@ -116,10 +124,11 @@ func (p Page) Advise() Advice {
 	return a
 }
 
-// Recall returns the past of a proxy.
+// Recall returns what earlier requests have shown about a proxy, for [Judge].
 func (p Page) Recall(proxy string) Past {
 	h, now := p.h, p.lock()
 	defer p.unlock()
+
 	pair := h.pairs.get(proxyKey{proxy, p.target.id}, now)
 	url, t := h.urls.get(p.url, now), p.target.state.get(now)
 	unanswered := max(pair.unanswered-t.transient.get(now).chance(), 0)
@@ -135,8 +144,10 @@ func (p Page) Recall(proxy string) Past {
 	}
 }
 
-// otherForbidden returns the series of forbidden URLs without the page. A URL that several proxies were forbidden leaves the series when the
-// target serves any proxy, or else a site with many private pages would ban proxies by chance. TestCases fails without it.
+// otherForbidden returns the URLs that a proxy was denied in a row, except the page's own URL. It
+// also leaves out a URL that several proxies were denied, once the target has served any page
+// since. A site with many private pages would otherwise seem to ban proxies. TestCases fails
+// without this rule.
 func (p Page) otherForbidden(pair pairState, t targetState) []failure {
 	return slices.DeleteFunc(slices.Clone(pair.forbidden), func(f failure) bool {
 		return f.url == p.url || f.shared && t.served > f.request
@@ -147,6 +158,7 @@ func (p Page) otherForbidden(pair pairState, t targetState) []failure {
 func (p Page) Record(attempts []Attempt) {
 	h, now := p.h, p.lock()
 	defer p.unlock()
+
 	h.requests++
 	url, t := h.urls.get(p.url, now), p.target.state.get(now)
 	failures := tallyRequest(attempts, h.requests, &url, &t)
@@ -158,9 +170,13 @@ func (p Page) Record(attempts []Attempt) {
 			p.recordFailure(a, a.faultAmong(attempts), failure{p.url, h.requests, url.broken}, &t, now)
 		}
 	}
-	if !url.broken || failures > 1 { // single attempts do not postpone the next comparison
+
+	// A broken URL gets single attempts. They must not renew its entry, or it would never get
+	// retries again.
+	if !url.broken || failures > 1 {
 		h.urls.put(p.url, url, now)
 	}
+
 	p.target.state = entry[targetState]{value: t, expires: now.Add(idleMemory)}
 }
 
@@ -172,6 +188,7 @@ func (p Page) recordSuccess(proxy string, t *targetState, now time.Time) {
 			t.transient.expires = now.Add(idleMemory)
 		}
 	}
+
 	p.h.pairs.put(key, pairState{served: true}, now)
 	p.h.fetched.put(proxyKey{proxy, p.url}, true, now)
 	p.h.unreached.delete(proxy)
@@ -188,6 +205,7 @@ func (p Page) recordFailure(a Attempt, fault lease.Outcome, f failure, t *target
 	} else if !f.shared && a.Kind == classify.Unanswered {
 		pair.unanswered++
 	}
+
 	h.pairs.put(key, pair, now)
 	switch fault {
 	case "":
@@ -201,11 +219,13 @@ func (p Page) recordFailure(a Attempt, fault lease.Outcome, f failure, t *target
 	}
 }
 
-// tallyRequest applies the attempts of a request to its URL and its target, and counts the failures that the URL may have caused.
+// tallyRequest applies the attempts of a request to its URL and its target, and counts the failures
+// that the URL may have caused.
 func tallyRequest(attempts []Attempt, request uint64, url *urlState, t *targetState) (failures int) {
 	for i, a := range attempts {
 		switch e := a.Kind; {
-		case e == classify.Unanswered && !a.Rotating && i > 0 && attempts[i-1].Proxy == a.Proxy: // a new connection is no comparison
+		case e == classify.Unanswered && !a.Rotating && i > 0 && attempts[i-1].Proxy == a.Proxy:
+			// A second connection through the same proxy says nothing about the URL.
 		case e == classify.Served:
 			*url = urlState{served: request}
 			t.served, t.failing = request, false

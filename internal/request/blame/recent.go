@@ -7,25 +7,27 @@ import (
 	"github.com/proxyfleet/fleet/internal/tables"
 )
 
-// generationSize is half of the entries that a recent holds at most.
+// generationSize is the most entries in each of the two generations of a [recent] table.
 const generationSize = min(1<<14, tables.MaxEntries)
 
-// generationWeight bounds the refusals that the entries of one generation hold. One takes about 300 bytes.
+// generationWeight bounds the refusals that the entries of one generation hold. A refusal takes
+// about 300 bytes.
 const generationWeight = 2 * generationSize
 
-// recent is a bounded map whose entries expire. It drops its older generation when the newer one is full.
+// recent is a bounded map whose entries expire. It drops its older generation when the newer one is
+// full.
 type recent[K comparable, V any] struct {
 	ttl          time.Duration
-	size         int         // of a generation, unless it is 0
+	size         int         // the entries in a generation; defaults to generationSize
 	weigh        func(V) int // returns the refusals of a value; may be nil
 	newer, older map[K]entry[V]
-	weight       int // of the newer one
+	weight       int // the total weight of the newer generation
 }
 
 type entry[V any] struct {
 	value   V
 	expires time.Time
-	weight  int // at the last put
+	weight  int // the weight of the value when it was last stored
 }
 
 // get returns the value, or the zero value once it has expired.
@@ -63,7 +65,8 @@ func (r *recent[K, V]) delete(key K) {
 	delete(r.older, key)
 }
 
-// fetch returns the value of a key, which it adds or renews.
+// fetch returns the value of a key, and postpones its expiry. It adds a zero value if there is
+// none.
 func fetch[K comparable, V any](r *recent[K, *V], key K, now time.Time) *V {
 	value := r.get(key, now)
 	if value == nil {
