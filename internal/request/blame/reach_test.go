@@ -68,3 +68,34 @@ func TestRestoredQuotaKeepsItsPart(t *testing.T) {
 		}
 	})
 }
+
+func TestLimitIsConfinedToItsSection(t *testing.T) {
+	for past, want := range map[script]bool{
+		"200x dir=search *200\n6x dir=search *429 *200 = ...": true,
+		"200x dir=search *200\n6x dir=search *403 *200 = ...": false, // other sections could earn a ban
+	} {
+		inCrawl(t, func(t *testing.T, c *crawl) {
+			c.run(past)
+			if got := c.visitIn("item").Part() != c.visitIn("search").Part(); got != want {
+				t.Errorf("after %q, the section has its own part: got %v, want %v", past, got, want)
+			}
+		})
+	}
+}
+
+func TestQuotasOfOneSizeAreToldApartByTheirCounts(t *testing.T) {
+	for remaining, want := range map[int]bool{49: false, 99: true} {
+		inCrawl(t, func(t *testing.T, c *crawl) {
+			state := func(section string, remaining int) string {
+				c.passes(time.Second)
+				v := c.visitIn(section)
+				v.Quota(c.begin(v, "a200"), lease.Quota{Limit: 100, Remaining: remaining, Reset: time.Hour})
+				return v.Part()
+			}
+
+			if got := state("search", 50) != state("item", remaining); got != want {
+				t.Errorf("with 50 and then %d left, the parts differ: got %v, want %v", remaining, got, want)
+			}
+		})
+	}
+}

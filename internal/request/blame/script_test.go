@@ -3,12 +3,14 @@ package blame
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/decision"
 	"github.com/proxyfleet/fleet/internal/request/classify"
 	"github.com/proxyfleet/fleet/lease"
 )
@@ -22,14 +24,21 @@ import (
 //	R200                               the proxy R rotates
 //	+10s                               time passes
 //	known=503                          canary requests are allowed, and answered thus from now on
-//	fixed, paced, max=1m               the pacing from now on
+//	fixed, none, paced=1s, max=1m      the pacing from now on; "paced" alone is one second
+//	asset, post, fallback              the request is an asset, cannot be repeated, or could get a fallback proxy
+//	retried a429 b200                  the fleet makes the retries, and records the request; otherwise the client retries
+//	queue=1s                           each attempt waits that long for its proxy from now on
 //
 // The status 0 is silence. Each attempt waits for its turn. The events are "wait/TIME", "check" for a canary request,
-// "PROXY:KIND[/RETRY-AFTER]" for a confirmed refusal, and "held". A line without "=" must cause none, and "= ..." allows any.
+// "PROXY:KIND[/RETRY-AFTER]" for a confirmed refusal, "held", "random" for a refusal by chance, and the calls of [scriptStore].
+// A line without "=" must cause none, and "= ..." allows any.
 type script string
 
 // warm is a past in which the site has refused nothing.
 const warm script = "200x *200\n"
+
+// slowed is a past in which a cluster of 429s has slowed the crawl. The limit is not proven yet.
+const slowed = warm + "/1 y429\nz429 = held\n/1 c200 = ...\npaced +2s\n"
 
 func runScripts(t *testing.T, scripts map[string]script) {
 	for name, s := range scripts {
@@ -44,11 +53,34 @@ type crawl struct {
 	h           *History
 	pacing      lease.Pacing
 	known       string
+	queue       time.Duration
+	decisions   decision.Log
 	urls, turns int
 	events      []string
 }
 
-func newCrawl(t *testing.T) *crawl { return &crawl{t: t, h: NewHistory(Config{})} }
+func newCrawl(t *testing.T) *crawl {
+	c := &crawl{t: t}
+	c.h = NewHistory(Config{Store: scriptStore{c: c}, Decisions: &c.decisions})
+	return c
+}
+
+// scriptStore grants every scout, and makes an event of each call that would change a pace.
+type scriptStore struct {
+	noStore
+	c *crawl
+}
+
+func (s scriptStore) add(event string) { s.c.events = append(s.c.events, event) }
+
+func (s scriptStore) EndCaution(_, _ string)               { s.add("end-caution") }
+func (s scriptStore) Unlearn(_, _ string)                  { s.add("unlearn") }
+func (s scriptStore) SetChance(_, _ string, byChance bool) { s.add(fmt.Sprint("chance=", byChance)) }
+
+func (s scriptStore) Scout(_, _, _ string) bool {
+	s.add("scout")
+	return true
+}
 
 // inCrawl runs a test in virtual time.
 func inCrawl(t *testing.T, test func(*testing.T, *crawl)) {
@@ -68,11 +100,23 @@ func (c *crawl) run(s script) {
 	}
 }
 
+// repeatUntil runs a line until it causes an event, at most 200 times. It returns whether it did.
+func (c *crawl) repeatUntil(event, line string) bool {
+	for range 200 {
+		c.step(line)
+		if slices.Contains(c.events, event) {
+			return true
+		}
+	}
+	return false
+}
+
 // step runs a line, and returns its events.
 func (c *crawl) step(line string) string {
 	c.events = nil
 	times, place, caller, final := 1, Place{Target: "shop", Host: "www"}, Caller{}, false
 	var attempts []string
+	var retried, fallback bool
 	for word := range strings.FieldsSeq(line) {
 		switch name, value, _ := strings.Cut(word, "="); {
 		case name == "host":
@@ -85,8 +129,20 @@ func (c *crawl) step(line string) string {
 			c.pacing.MaxCooldown = must(time.ParseDuration(value))
 		case word == "fixed":
 			c.pacing.Fixed = true
-		case word == "paced":
-			c.pacing.Interval = time.Second
+		case word == "none":
+			c.pacing.None = true
+		case name == "paced":
+			c.pacing.Interval = must(time.ParseDuration(cmp.Or(value, "1s")))
+		case name == "queue":
+			c.queue = must(time.ParseDuration(value))
+		case word == "asset":
+			place.Asset, place.Section = true, "img"
+		case word == "post":
+			place.Once = true
+		case word == "retried":
+			retried = true
+		case word == "fallback":
+			fallback = true
 		case word == "key":
 			caller.Keys, caller.Credentials = "key", true
 		case word == "session":
@@ -108,8 +164,16 @@ func (c *crawl) step(line string) string {
 	for range times {
 		p := place
 		p.URL = cmp.Or(p.URL, c.newURL())
+		var v *Visit
+		var made []Attempt
 		for _, attempt := range attempts {
-			c.attempt(c.h.Visit(p, caller), attempt, final)
+			if v == nil || !retried {
+				v = c.h.Visit(p, caller)
+			}
+			made = append(made, c.attempt(v, attempt, final, fallback))
+		}
+		if retried {
+			v.Record(made)
 		}
 	}
 	return strings.Join(c.events, " ")
@@ -125,12 +189,13 @@ func (c *crawl) visit(url string) *Visit {
 	return c.h.Visit(Place{Target: "shop", Host: "www", URL: cmp.Or(url, c.newURL())}, Caller{})
 }
 
-func (c *crawl) attempt(v *Visit, text string, final bool) {
+func (c *crawl) attempt(v *Visit, text string, final, fallback bool) Attempt {
 	if waited := awaitTurn(v); waited > 0 {
 		c.events = append(c.events, "wait/"+waited.Round(10*time.Millisecond).String())
 	}
+	time.Sleep(c.queue)
 	a := c.begin(v, text)
-	a.Final = final
+	a.Final, a.HasFallback = final, fallback
 	time.Sleep(a.Took)
 	verdict := v.Weigh(a)
 	if verdict.Check != "" {
@@ -143,6 +208,10 @@ func (c *crawl) attempt(v *Visit, text string, final bool) {
 	if verdict.Held {
 		c.events = append(c.events, "held")
 	}
+	if verdict.ByChance {
+		c.events = append(c.events, "random")
+	}
+	return Attempt{Proxy: a.Proxy, Kind: a.Kind, Compared: verdict.Compared}
 }
 
 func awaitTurn(v *Visit) (waited time.Duration) {

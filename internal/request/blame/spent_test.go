@@ -24,3 +24,23 @@ func TestTheEndOfAKeysWindowBlamesNoAddress(t *testing.T) {
 		}
 	})
 }
+
+func TestSpentQuotaOfAnEarlierJob(t *testing.T) {
+	for name, test := range map[string]struct {
+		caller Caller
+		want   time.Duration
+	}{
+		"the address waits":                  {Caller{}, time.Hour + time.Second},
+		"the address is free for other keys": {Caller{Keys: "key", Credentials: true}, 0},
+	} {
+		inCrawl(t, func(t *testing.T, c *crawl) {
+			v := c.h.Visit(Place{Target: "shop", Host: "www"}, test.caller)
+			a := c.begin(v, "a429/1h")
+			a.Spent.Limit, a.Spent.Reset = 100, time.Hour
+
+			if got := v.Weigh(a).Confirmed; len(got) != 1 || got[0].RetryAfter != test.want {
+				t.Errorf("%s: got %+v, want one refusal with a wait of %v", name, got, test.want)
+			}
+		})
+	}
+}

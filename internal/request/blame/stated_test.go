@@ -14,7 +14,7 @@ func TestRefusalThatStatesItsQuota(t *testing.T) {
 		caller    Caller
 		confirmed int
 	}{
-		"is believed":         {"a429/2s", warm, 10, Caller{}, 1},
+		"is confirmed":        {"a429/2s", warm, 10, Caller{}, 1},
 		"with status 503":     {"a503/1s", warm, 10, Caller{}, 0},
 		"on another path":     {"a429/1s", "200x dir=products *200", 10, Caller{}, 0},
 		"without a quota":     {"a429/1s", warm, 0, Caller{}, 0},
