@@ -1,0 +1,62 @@
+package compare
+
+import (
+	"github.com/proxyfleet/fleet/internal/limit"
+	"github.com/proxyfleet/fleet/internal/request/blame/internal/evidence"
+)
+
+// confirmedSeries is how many refusals in a row, all blamed on their addresses, justify a hold.
+const confirmedSeries = 4
+
+// Suspicious returns the refusals that justify keeping requests back, or nil. They are a long
+// series without a page, of the site or of the caller, or else a cluster that neither a known rate
+// limit nor bad URLs explain. session reports whether the caller is a sticky session.
+func Suspicious(seen *evidence.View, c *evidence.Caller, session bool) []*evidence.Refusal {
+	if series := seen.Series(); isLong(seen, series, evidence.OfSite, false) {
+		return series
+	}
+
+	if series := c.Series(); isLong(seen, series, evidence.OfCaller, session) {
+		return series
+	}
+
+	if seen.Limit().HasLimit() || seen.BadURLs() {
+		return nil
+	}
+
+	cluster := latestCluster(seen, func(*evidence.Refusal) bool { return true })
+	if len(cluster) > 0 && !IsOfPart(seen, cluster) {
+		return cluster
+	}
+	return nil
+}
+
+// isLong reports whether a series of refusals suggests an outage: it has too many different URLs to
+// be random, or enough refusals that are already blamed on their addresses. Refusals of banned
+// addresses count only for a sticky session, because other requests move on to another address
+// anyway. TestBlockThatRequestsExtendEnds needs this rule.
+func isLong(seen *evidence.View, series []*evidence.Refusal, level evidence.Level, session bool) bool {
+	confirmed := func(r *evidence.Refusal) bool { return r.IsReported() && !r.IsOfAddress() }
+	if evidence.SampleOf(series, level, confirmed).Refusals >= confirmedSeries {
+		return true
+	}
+
+	ofNewURL := func(r *evidence.Refusal) bool { return !r.IsRepeat() && (session || !r.IsOfAddress()) }
+	sample := evidence.SampleOf(series, level, ofNewURL)
+	if sample.Refusals <= 1 {
+		return false
+	}
+
+	past := seen.Numbers((*evidence.Refusal).IsChance).Before(series[0].Number[evidence.OfSite])
+	return limit.Slight.Excess(sample, past.Recent) > 1
+}
+
+// AreMostlyCleared reports whether the site has since served the URLs of at least two and at least
+// half of the refusals, and no single caller, host or section explains them. This recognizes a
+// token bucket, which may serve a canary request and would then be mistaken for bad URLs.
+func AreMostlyCleared(seen *evidence.View, refusals []*evidence.Refusal) bool {
+	cleared := evidence.SampleOf(refusals, evidence.OfSite, func(r *evidence.Refusal) bool {
+		return r.IsCleared() && r.Number[evidence.OfSite] < seen.Served()
+	}).Refusals
+	return cleared > 1 && 2*cleared >= len(refusals) && !IsOfPart(seen, refusals)
+}
