@@ -25,13 +25,13 @@ func newSite() *site {
 	s.Commands["slowed"] = func() { s.answer.Waited = time.Second }
 	s.Commands["slowPages"] = func() { s.answer.Usual = time.Second }
 	s.Commands["session"] = func() { s.answer.Session = true }
-	s.Commands["badURLs"] = func() { s.answer.BrokenURL, s.answer.DoubtedURL = true, true }
+	s.Commands["badURLs"] = func() { s.answer.BrokenURL, s.answer.SuspectURL = true, true }
 	s.Commands["test"] = func() { s.chance.BeginTest(s.address("a"), time.Now()) }
 
-	s.OnRefusal = func(r *evidence.Refusal) { s.chance.Refused(r, s.weigh()) }
+	s.OnRefusal = func(r *evidence.Refusal) { s.chance.NoteRefusal(r, s.weigh()) }
 	s.OnPage = func([]*evidence.Refusal) {
 		s.weigh()
-		s.chance.Served(s.Attempt.URL)
+		s.chance.NotePage(s.Attempt.URL)
 	}
 	return s
 }
@@ -45,7 +45,7 @@ func (s *site) address(name string) *chance.Address {
 
 func (s *site) weigh() *chance.Request {
 	a, req := s.answer, new(chance.Request)
-	a.Kind, a.Open = s.Attempt.Kind, s.Attempt.RetryAfter == 0
+	a.Kind, a.CauseUnstated = s.Attempt.Kind, s.Attempt.RetryAfter == 0
 	if step := s.chance.Weigh(a, s.address(s.Attempt.Proxy), req, time.Now()); step != chance.Unchanged {
 		s.step = step
 	}

@@ -20,7 +20,7 @@ const (
 
 func (s *Site) isolationOf(a Answer) isolation {
 	switch {
-	case a.Kind.Succeeded(), !a.Open, s.lastRefused:
+	case a.Kind.Succeeded(), !a.CauseUnstated, s.lastRefused:
 		return notIsolated
 	case s.slowdown.IsSlowed():
 		return isolatedWhileSlowed
@@ -28,17 +28,17 @@ func (s *Site) isolationOf(a Answer) isolation {
 	return isolatedAtFullSpeed
 }
 
-// Refused remembers whether a recorded refusal directly followed a page, so that
-// [Site.Served] can count it later. r must be the request's latest answer that [Site.Weigh] has
+// NoteRefusal remembers whether a recorded refusal directly followed a page, so that
+// [Site.NotePage] can count it later. r must be the request's latest answer that [Site.Weigh] has
 // seen.
-func (s *Site) Refused(r *evidence.Refusal, req *Request) {
+func (s *Site) NoteRefusal(r *evidence.Refusal, req *Request) {
 	s.isolation.Set(s.seen, r, req.isolation)
 }
 
-// Served counts the isolated refusals of a URL that has now been served, as evidence that slowing
+// NotePage counts the isolated refusals of a URL that has now been served, as evidence that slowing
 // down does not help. A crawl that retries nothing thus never starts a test for chance, in which
 // each refusal would lose a page.
-func (s *Site) Served(url evidence.Digest) {
+func (s *Site) NotePage(url evidence.Digest) {
 	for _, r := range s.seen.Refusals() {
 		if r.URL == url && s.isolation.Get(r) != notIsolated {
 			s.slowdown.NoteIsolated(s.isolation.Get(r) == isolatedWhileSlowed, r.At)

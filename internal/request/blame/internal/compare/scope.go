@@ -21,9 +21,9 @@ const (
 	reachProvenAfter = 8
 )
 
-// IsOfPart reports whether a cluster of refusals is confined to one caller, host or section, so
+// IsConfined reports whether a cluster of refusals is confined to one caller, host or section, so
 // that it says nothing about the rest of the site.
-func IsOfPart(seen *evidence.View, cluster []*evidence.Refusal) bool {
+func IsConfined(seen *evidence.View, cluster []*evidence.Refusal) bool {
 	return isOfCaller(seen, cluster) || isOfSection(seen, cluster)
 }
 

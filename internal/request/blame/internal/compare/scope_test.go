@@ -9,7 +9,7 @@ import (
 )
 
 func TestClusterIsConfined(t *testing.T) {
-	result := func(s *evidencetest.Site) bool { return compare.IsOfPart(&s.View, s.Refusals()) }
+	result := func(s *evidencetest.Site) bool { return compare.IsConfined(&s.View, s.Refusals()) }
 	evidencetest.Run(t, evidencetest.New, result, evidencetest.Cases[bool]{
 		{"not if the same requests are served", "4*ab429 9*a200", false},
 		{"to a caller at several addresses", "4*ab429@k 9*a200", true},

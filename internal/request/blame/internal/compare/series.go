@@ -25,7 +25,7 @@ func Suspicious(seen *evidence.View, c *evidence.Caller, session bool) []*eviden
 	}
 
 	cluster := latestCluster(seen, func(*evidence.Refusal) bool { return true })
-	if len(cluster) > 0 && !IsOfPart(seen, cluster) {
+	if len(cluster) > 0 && !IsConfined(seen, cluster) {
 		return cluster
 	}
 	return nil
@@ -58,5 +58,5 @@ func AreMostlyCleared(seen *evidence.View, refusals []*evidence.Refusal) bool {
 	cleared := evidence.SampleOf(refusals, evidence.OfSite, func(r *evidence.Refusal) bool {
 		return r.IsCleared() && r.Number[evidence.OfSite] < seen.Served()
 	}).Refusals
-	return cleared > 1 && 2*cleared >= len(refusals) && !IsOfPart(seen, refusals)
+	return cleared > 1 && 2*cleared >= len(refusals) && !IsConfined(seen, refusals)
 }

@@ -37,7 +37,7 @@ func TestBanVerdict(t *testing.T) {
 }
 
 func TestBanExcusesURL(t *testing.T) {
-	result := func(s *evidencetest.Site) bool { return s.Bans().ExcuseURL(s.Refusal, s.Served()) }
+	result := func(s *evidencetest.Site) bool { return s.Bans().ExcusesURL(s.Refusal, s.Served()) }
 	evidencetest.Run(t, evidencetest.New, result, evidencetest.Cases[bool]{
 		{"not without signs of bans", "a429", false},
 		{"a new address once bans are suspected", "a403/x z200/x b429", true},

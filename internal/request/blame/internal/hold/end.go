@@ -13,11 +13,11 @@ import (
 // waiting helps at the site.
 const longWait = 12 * time.Second
 
-// Served records a page, and ends the request's hold if the attempt was a trial. cleared are the
+// NotePage records a page, and ends the request's hold if the attempt was a trial. cleared are the
 // earlier refusals of the page's URL. It returns what the page shows about the refusals before it.
 // If the hold's cause was unknown, and the URL had got the same answer as at least half of the
 // hold's refusals, then waiting has helped, which shows a rate limit. TestClusters needs this rule.
-func (req *Request) Served(n evidence.Number, cleared []*evidence.Refusal, now time.Time) evidence.Conclusion {
+func (req *Request) NotePage(n evidence.Number, cleared []*evidence.Refusal, now time.Time) evidence.Conclusion {
 	s := req.site
 	s.waitHelped = s.waitHelped || (len(cleared) > 0 && now.Sub(cleared[0].At) > longWait)
 	found := req.reviewCanary(cleared, now)
@@ -32,16 +32,16 @@ func (req *Request) Served(n evidence.Number, cleared []*evidence.Refusal, now t
 	alike := evidence.SampleOf(series, evidence.OfSite, func(r *evidence.Refusal) bool {
 		return slices.ContainsFunc(cleared, func(own *evidence.Refusal) bool { return own.Kind == r.Kind })
 	})
-	if 2*alike.Refusals < len(series) || cause != causeUnknown || len(series) == 0 || compare.IsOfPart(s.seen, series) {
+	if 2*alike.Refusals < len(series) || cause != causeUnknown || len(series) == 0 || compare.IsConfined(s.seen, series) {
 		return evidence.Conclusion{}
 	}
 	return evidence.Conclusion{Is: evidence.SiteLimit, Refusals: series, Why: evidence.WorkedLater}
 }
 
-// ServedRotating records a page through a rotating proxy, and ends the request's hold if the
+// NoteRotatingPage records a page through a rotating proxy, and ends the request's hold if the
 // attempt was sent during the hold. The page shows no rate limit, but a rotating proxy may be the
 // only proxy left to end a hold. It returns what the page shows about the refusals before it.
-func (req *Request) ServedRotating(sent, now time.Time) evidence.Conclusion {
+func (req *Request) NoteRotatingPage(sent, now time.Time) evidence.Conclusion {
 	if g, held := req.holding(); held && sent.After(g.hold.started) {
 		req.resume(g, now)
 	}

@@ -41,7 +41,7 @@ func newSite() *site {
 	s.answer = hold.Answer{MayCheck: true, MaxWait: time.Hour}
 	s.OnSend, s.OnRefusal = s.awaitTurn, s.noteRefusal
 	s.OnPage = func(cleared []*evidence.Refusal) {
-		s.outcome.Conclusion = s.req.Served(s.Attempt.Number, cleared, time.Now())
+		s.outcome.Conclusion = s.req.NotePage(s.Attempt.Number, cleared, time.Now())
 		s.Conclude(s.outcome.Conclusion)
 	}
 
@@ -59,7 +59,7 @@ func newSite() *site {
 		"awaitPages":    func() { s.req.AwaitPages(2 * time.Second) },
 		"end":           func() { s.req.End(decision.Reason{}) },
 		"endAll":        func() { s.req.EndAll(decision.Reason{}) },
-		"rotatingPage":  func() { s.req.ServedRotating(time.Now(), time.Now()) },
+		"rotatingPage":  func() { s.req.NoteRotatingPage(time.Now(), time.Now()) },
 		"serverError": func() {
 			s.awaitTurn()
 			s.req.ReturnTurn(s.Begin(s.Attempt.Address, s.Caller, time.Now()), time.Now())
@@ -108,13 +108,13 @@ func (s *site) noteTrial(r *evidence.Refusal) {
 	a.Result = classify.Result{Kind: r.Kind, Status: int(r.Status), RetryAfter: r.RetryAfter}
 	a.Address, a.TooMany, a.Inferred = r.Address, r.Kind == classify.Limited, r.RetryAfter > limit.LongRetryAfter
 
-	s.outcome = s.req.Refused(a, r.At)
+	s.outcome = s.req.NoteRefusal(a, r.At)
 	if s.outcome.NeedsNewURL {
 		hold.AllowRetries(r)
 	}
 	if s.outcome.Check != "" {
 		s.canary = s.outcome.Check
-		s.outcome = s.req.Checked(a, cmp.Or(s.canaryAnswer, r.Kind), r.At)
+		s.outcome = s.req.NoteCanary(a, cmp.Or(s.canaryAnswer, r.Kind), r.At)
 	}
 }
 
