@@ -141,8 +141,8 @@ func (b *logBuffer) pace(s pace.Saved) {
 		r.Place = s.Strikes
 		r.Expires = s.Struck
 		r.Window = s.Interval
-		r.RetryAfter = s.Edge
-		r.TTL = s.Horizon
+		r.RetryAfter = s.RefusedInterval
+		r.TTL = s.RampDuration
 		r.Steps = int(s.Block.Milliseconds())
 	}
 	b.add(r)

@@ -80,7 +80,7 @@ func (m sharedStore) EndCaution(target, part string) {
 	m.mu.Lock()
 	defer m.unlock()
 	now := m.advance()
-	m.throttle.paces.Tolerate(m.paceKey(target, part), now)
+	m.throttle.paces.MarkDoesNotBan(m.paceKey(target, part), now)
 }
 
 func (m sharedStore) Unlearn(target, part string) {

@@ -349,9 +349,12 @@ func (t *throttle) forget(selected func(target targetKey) bool) (found bool) {
 	return len(targets) > 0
 }
 
-// unblock makes the next backoff of a proxy a first one. It reports whether that changes anything.
+// unblock makes the next backoff of a proxy a first one. It returns false if the proxy was not blocked.
 func (t *throttle) unblock(p *member, target targetKey) bool {
-	return t.paces.Unblock(p.candidate.at(target))
+	address := p.candidate.at(target)
+	wasBlocked := t.paces.IsBlocked(address)
+	t.paces.Unblock(address)
+	return wasBlocked
 }
 
 // hasten implements [Memory.Hasten].
@@ -391,7 +394,7 @@ func (t *throttle) restore(records []Record, now time.Time) {
 	for _, r := range records {
 		saved := pace.Saved{
 			Pair:     pace.Pair{Target: r.Target, Proxy: strings.TrimPrefix(r.Key, pacePrefix), Exit: r.Incarnation},
-			Interval: r.Window, Edge: r.RetryAfter, Horizon: r.TTL, Block: time.Duration(r.Steps) * time.Millisecond,
+			Interval: r.Window, RefusedInterval: r.RetryAfter, RampDuration: r.TTL, Block: time.Duration(r.Steps) * time.Millisecond,
 			Strikes: r.Place, Struck: onThisClock(r.Expires, now, 0), Slowed: r.Since, At: onThisClock(r.Until, now, 0),
 		}
 		if saved.Proxy == "" {

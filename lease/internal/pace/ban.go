@@ -7,151 +7,191 @@ import (
 )
 
 const (
-	// banAfter is the time after which a block that no backoff has cured is taken for a ban.
-	banAfter = 12 * time.Second
-	// curesOfALimit is how many short blocks without a single ban between them show a limit.
-	curesOfALimit = 3
-	// harshDelay is how many times longer an approach takes at a limit that bans.
-	harshDelay = 9
+	// An address that is still refused after lastingBlock, despite its backoffs, may be banned.
+	lastingBlock = 12 * time.Second
+	// Once refused addresses were served again returnsOfALimit times, with no ban in between, the
+	// target is taken to have an ordinary rate limit.
+	returnsOfALimit = 3
+	// Addresses regain speed banRampDelay times more slowly at a target that bans for exceeding its limit.
+	banRampDelay = 9
 )
 
-// blocking is what the blocks of a target have turned out to be.
-type blocking int
+// blockKind is the verdict on whether a target refuses addresses briefly or bans them, and for what.
+type blockKind int
 
 const (
-	unknownBlocks blocking = iota
-	// curedBlocks end after a backoff, as those of most limits do.
-	curedBlocks
-	// singleBans hit one address after another, at any pace. They slow no other address.
+	unknownBlocks blockKind = iota
+	// temporaryBlocks means that a refused address is served again after a backoff, as with most limits.
+	temporaryBlocks
+	// singleBans means that the target bans one address after another at any pace, so that slowing the
+	// other addresses would not help.
 	singleBans
-	// harshLimit bans at the first excess. It hits many addresses at about the same count, and the others must stay slow.
-	harshLimit
+	// bansOnExcess means that the target bans each address that exceeds its limit, so that the remaining
+	// addresses must stay slow.
+	bansOnExcess
 )
 
-func (b blocking) String() string {
-	return [...]string{"blocks unclear", "blocks end", "bans at any pace", "limit may ban"}[b]
+func (k blockKind) String() string {
+	return [...]string{"blocks unclear", "blocks end", "bans at any pace", "limit may ban"}[k]
 }
 
-// bans tells the bans of single addresses from those of a limit.
+// bans holds the evidence on whether a target bans addresses for their speed or regardless of it.
 type bans struct {
-	kind  blocking
-	cured int   // the short blocks since the last single ban
-	most  int   // the pages of the longest cycle of any address
-	wave  *wave // the latest, or nil
-	test  banTest
+	kind blockKind
+	// returns counts how often a refused address was served again since the last ban of an address.
+	returns int
+	// mostPages is the largest number of pages that any address has fetched without a refusal.
+	mostPages int
+	wave      *wave
+	test      banTest
 
-	allReturned bool // all addresses of a test for bans were served again, so that the pace is that of a limit
-	restored    bool // an earlier process has learned a pace, which a single ban must not undo
+	// allReturned is true if all addresses that were suspected to be banned have been served again.
+	allReturned bool
+	// restored is true if the pace was learned before a restart. A single ban must not undo that pace.
+	restored bool
 }
 
-// wave is a series of blocks that have begun with at most one round of pages between one and the next.
+// wave is a group of addresses that began to be refused at about the same time. A rate limit hits evenly
+// used addresses in one wave, whereas bans for other reasons tend to come one by one.
 type wave struct {
-	size    int
-	pages   int  // the pages of the site at the latest block
-	busiest bool // it has hit the address with the most pages
+	size int
+	// pages is how many pages the target had served when the latest address of the wave was refused.
+	pages int
+	// hitBusiest is true if the address with the most pages is among the refused addresses.
+	hitBusiest bool
 }
 
-// The least sizes of a wave that may be a limit, that ends singleBans, and that shows a harshLimit.
-func (s *site) smallWave() int  { return max(2, len(s.addresses)/20) }
-func (s *site) mediumWave() int { return max(3, len(s.addresses)/10) }
-func (s *site) largeWave() int  { return max(4, len(s.addresses)/5) }
+// smallWave returns how many addresses must be refused together for a rate limit to be a likely cause.
+func (t *target) smallWave() int { return max(2, t.addresses.len()/20) }
 
-// isInWave reports whether a block that begins now belongs to the latest wave.
-func (s *site) isInWave() bool {
-	return s.bans.wave != nil && s.pages-s.bans.wave.pages <= len(s.addresses)
+// mediumWave returns how many addresses must be refused together to overturn the verdict that the
+// target bans regardless of the pace.
+func (t *target) mediumWave() int { return max(3, t.addresses.len()/10) }
+
+// largeWave returns how many addresses must be banned together to show that the target bans for speed.
+func (t *target) largeWave() int { return max(4, t.addresses.len()/5) }
+
+// isInWave reports whether an address that is refused now counts as refused together with the previous
+// address. It does if the target has since served at most one page per address, on average.
+func (t *target) isInWave() bool {
+	return t.bans.wave != nil && t.traffic.pages-t.bans.wave.pages <= t.addresses.len()
 }
 
-// joinWave takes the first refusal of a block. A site that has banned single addresses may begin to ban many, which ends that
-// verdict.
-func (s *site) joinWave(a *address) {
-	b := &s.bans
-	if !s.isInWave() {
-		s.beginWave()
+func (t *target) setBlockKind(to blockKind, why decision.Reason) {
+	t.log.Change(t.bans.kind.String(), to.String(), why)
+	t.bans.kind = to
+}
+
+// joinWave adds a newly refused address to the group of addresses that were refused at about the same
+// time. A large group overturns the verdict that the target only bans single addresses.
+func (t *target) joinWave(a *address) {
+	b := &t.bans
+	if !t.isInWave() {
+		t.forgetLiftedLimit()
+		b.wave = &wave{}
 	}
+
 	b.wave.size++
-	b.wave.pages = s.pages
-	b.wave.busiest = b.wave.busiest || a.cycle.pages >= b.most
+	b.wave.pages = t.traffic.pages
+	b.wave.hitBusiest = b.wave.hitBusiest || a.sinceBlock.pages >= b.mostPages
 	a.block.wave = b.wave
-	if b.kind == singleBans && b.wave.size >= s.mediumWave() {
-		s.setBlocking(unknownBlocks, decision.Because("%d addresses were refused in one wave", b.wave.size))
+
+	if b.kind == singleBans && b.wave.size >= t.mediumWave() {
+		t.setBlockKind(unknownBlocks, decision.Because("%d addresses were refused in one wave", b.wave.size))
 	}
 }
 
-// beginWave also forgets a limit whose pace has fallen away. Sites lift their limits, and a later ban may have another cause.
-func (s *site) beginWave() {
-	if s.fresh.interval() == 0 && s.concurrency.most == 0 {
-		s.bans.restored = false
-		s.bans.allReturned = false
-		if s.bans.kind == curedBlocks {
-			why := decision.Because("the pace of the last limit has ended")
-			s.setBlocking(unknownBlocks, why)
-			s.setBanScout(nil, why)
-			s.bans = bans{most: s.bans.most}
-		}
-	}
-	s.bans.wave = &wave{}
-}
-
-// judgeBan takes a further refusal of a block. It judges the block once, when that has lasted while other addresses were served.
-// Some sites ban single addresses at any pace, and others ban each one that exceeds their limit.
-//
-// TestSingleBansSlowNoOtherAddress fails without this.
-func (s *site) judgeBan(a *address, now time.Time) {
-	b := &s.bans
-	w := a.block.wave
-	if w == nil || now.Sub(a.block.began) < banAfter || s.outage.lasts() {
+// forgetLiftedLimit discards the evidence of a rate limit if the crawl is back at full speed. Sites lift
+// their limits, and a later refusal may have another cause.
+func (t *target) forgetLiftedLimit() {
+	if t.addresses.defaultPace.interval() != 0 || t.concurrency.most != 0 {
 		return
 	}
+
+	t.bans.restored = false
+	t.bans.allReturned = false
+	if t.bans.kind == temporaryBlocks {
+		why := decision.Because("the pace of the last limit has ended")
+		t.setBlockKind(unknownBlocks, why)
+		t.scouts.stop(&t.scouts.afterBans, why)
+		t.bans = bans{mostPages: t.bans.mostPages}
+	}
+}
+
+// judgeLastingBlock takes an address for banned once it has been refused for 12 seconds outside of an
+// outage. If many addresses were refused with it, the target bans for speed. If it was about the only
+// one, and busier addresses are still served, the target bans regardless of the pace.
+func (t *target) judgeLastingBlock(a *address, now time.Time) {
+	b, w, age := &t.bans, a.block.wave, now.Sub(a.block.began)
+	if w == nil || age < lastingBlock || t.outages.current.lasts() {
+		return
+	}
+
 	a.block.wave = nil
-	s.log.ChangeAddress(a.proxy, "backoff", "still refused", decision.Because("an address has had no page for %v, outside of an outage", now.Sub(a.block.began)))
+	t.log.ChangeAddress(a.proxy, "backoff", "still refused", decision.Because("an address has had no page for %v, outside of an outage", age))
+
 	switch {
 	case b.kind == singleBans:
-		b.cured = 0
+		b.returns = 0
 	case b.kind != unknownBlocks:
-	case w.size >= s.largeWave() && a.served:
-		s.setBlocking(harshLimit, decision.Because("addresses were refused %d times in one wave, and a backoff did not help; the pace may be the cause", w.size))
-	case max(w.size, b.wave.size) < s.smallWave() && !w.busiest && !b.restored && !b.test.failed:
-		s.acceptBans(decision.Because("an address stays refused, while busier ones are served"), now)
+	case w.size >= t.largeWave() && a.served:
+		t.setBlockKind(bansOnExcess, decision.Because("addresses were refused %d times in one wave, and a backoff did not help; the pace may be the cause", w.size))
+	case max(w.size, b.wave.size) < t.smallWave() && !w.hitBusiest && !b.restored && !b.test.failed:
+		t.concludeSingleBans(decision.Because("an address stays refused, while busier ones are served"), now)
 	}
 }
 
-// acceptBans undoes the slowdowns, because the site bans at any pace.
-func (s *site) acceptBans(why decision.Reason, now time.Time) {
-	next := s.bans.test.accepted(now)
-	s.setBanScout(nil, why)
-	s.setBlocking(singleBans, why)
-	s.bans.cured = 0
-	s.bans.test = next
-	s.unlearn(decision.Because("the refused addresses seem banned, but not for their speed").For("for the remaining addresses"), now)
+// concludeSingleBans records that the target bans regardless of the pace, and returns to full speed.
+func (t *target) concludeSingleBans(why decision.Reason, now time.Time) {
+	t.bans.test.conclude(t.scouts.afterBans, now)
+	t.scouts.stop(&t.scouts.afterBans, why)
+	t.setBlockKind(singleBans, why)
+	t.bans.returns = 0
+
+	t.undoSlowdowns(decision.Because("the refused addresses seem banned, but not for their speed").For("for the remaining addresses"), now)
 }
 
-// endBlock takes a block that a page has ended. A short one may be chance, so it takes several of those to show a limit. A site
-// with a rate limit serves an address again after its backoff.
-//
-// TestANetworkDoesNotSlowOtherAddresses fails without this.
-func (s *site) endBlock(ended *block, served bool) {
-	b := &s.bans
-	if !served && ended.wave == nil { // Its block has begun before the crawl, and says nothing about the site.
+// judgeEndedBlock takes a refused address that is served again as evidence of an ordinary rate limit. One
+// address that seemed banned is enough. Brief refusals may be random, so it takes three of them.
+func (t *target) judgeEndedBlock(a *address) {
+	b, ended := &t.bans, a.block
+	seemedBanned := ended.wave == nil
+	if !a.served && seemedBanned {
+		// An address that was refused from its first request on was probably blocked before this crawl.
 		return
 	}
-	if b.test.endBlock(ended) && ended.explained { // TestBlocksThatEndGetNoScoutForBans of internal/tests/yield fails without this.
-		b.allReturned = true
-	}
-	if !ended.explained || ended.wave == nil {
-		s.setBanScout(nil, decision.Because("a refused address was served again"))
+
+	b.countReturn(ended)
+	if !ended.explained || seemedBanned {
+		t.scouts.stop(&t.scouts.afterBans, decision.Because("a refused address was served again"))
 		b.test = banTest{}
 	}
-	if ended.wave == nil { // The block was taken for a ban.
-		s.setBlocking(curedBlocks, decision.Because("an address that seemed banned was served again"))
+
+	if seemedBanned {
+		t.setBlockKind(temporaryBlocks, decision.Because("an address that seemed banned was served again"))
 		return
 	}
 	if ended.explained {
 		return
 	}
-	b.cured++
-	if b.cured >= curesOfALimit {
-		s.setBlocking(curedBlocks, decision.Because("%d refused addresses were served again after a backoff", b.cured))
+
+	b.returns++
+	if b.returns >= returnsOfALimit {
+		t.setBlockKind(temporaryBlocks, decision.Because("%d refused addresses were served again after a backoff", b.returns))
 	} else {
 		ended.wave.size--
+	}
+}
+
+// countReturn removes an address that is served again from the number of possibly banned addresses.
+// TestBlocksThatEndGetNoScoutForBans in internal/tests/yield covers the case that none is left.
+func (b *bans) countReturn(ended *block) {
+	if !b.test.includes(ended) {
+		return
+	}
+
+	b.test.blocked--
+	if b.test.blocked == 0 && ended.explained {
+		b.allReturned = true
 	}
 }

@@ -8,182 +8,184 @@ import (
 )
 
 const (
-	// firstBanPause follows a scout that is refused. Some sites ban each address after a number of pages of its own, so that proves no limit.
-	firstBanPause = 2 * time.Minute
-	// The pause ends after bansPerScout further bans, or after one at futileSlowdown times the interval of the first ones. The slowdown then saves
-	// few addresses, and would delay the bans that are left for ever.
-	bansPerScout, futileSlowdown = 5, 3
-	// banSlowdown is the least slowdown for a further ban. Each step that is too small costs addresses.
+	// If the address that tests full speed after bans is refused too, the test is repeated after a pause.
+	// The pause starts at firstBanPause, and grows by the factor banPauseGrowth up to maxBanPause.
+	firstBanPause, banPauseGrowth, maxBanPause = 2 * time.Minute, 4, time.Hour
+	// A repeated test of full speed waits for banQuietTime after the latest ban. While bans go on, they
+	// might hit the testing address by coincidence.
+	banQuietTime = time.Minute
+	// Full speed is tested again early if the slowdown does not stop the bans: after bansPerScout further
+	// bans, or after one ban at more than ineffectiveBanSlowdown times the interval of the first bans.
+	bansPerScout, ineffectiveBanSlowdown = 5, 3
+	// Each further ban lengthens the interval by at least the factor banSlowdown, because every step that
+	// is too small costs more addresses.
 	banSlowdown = 2
+	// banTestMargin is how many pages beyond any plausible limit an address must fetch at full speed to
+	// show that the pace has not caused the bans.
+	banTestMargin = 10
+	// banTestMemory is how long a passed test at full speed rules out the pace as the cause of new bans.
+	banTestMemory = 10 * time.Minute
 )
 
-// banTest tests the slowdown that follows bans. That is right at first, because the other addresses may be next. But bans often have nothing to
-// do with the pace, so one scout runs at full speed. If the site has a limit, that costs this one address.
-//
-// The zero value has no bans. A site that serves a refused address again has a limit of the usual kind, which ends the test.
+// banTest decides when to test the slowdown that follows bans. Slowing down is right at first, because
+// the other addresses may be next. But bans often have nothing to do with the pace, so one address, the
+// scout, then runs at full speed. If the target does ban for speed, the test costs that one address.
 type banTest struct {
-	began   time.Time     // when the first block began
-	pages   int           // the most that a blocked address has had in its last minute
-	gap     time.Duration // the shortest that one has had
-	blocked int           // the addresses whose block goes on
-	lasted  bool          // one of those was refused again after banAfter
-	due     time.Time     // when a scout may start, or zero while the blocks may be brief
+	// began is when the first possibly banned address was refused, or zero if there is no such address.
+	began time.Time
+	// mostPerMinute is the most pages that a possibly banned address fetched in its last minute, and
+	// shortestGap is the shortest time between the requests of such an address.
+	mostPerMinute int
+	shortestGap   time.Duration
+	// blocked counts the possibly banned addresses that have not been served again.
+	blocked int
+	// lasted is true once an address was refused for 12 seconds while other addresses were served.
+	lasted bool
+	// due is when an address may start to test full speed. It is zero while the refusals may be brief.
+	due time.Time
 
-	scout   *address // or nil
-	since   time.Time
-	fetched int
-	failed  bool          // a scout was refused
-	pause   time.Duration // after the last of those, or 0
-	further int           // the blocks that have begun since
+	// failed is true once an address was refused while it tested full speed.
+	failed bool
+	// pause is the wait after the last failed test, and bansInPause counts the addresses refused since.
+	pause       time.Duration
+	bansInPause int
 
-	// A scout has passed, with so many pages in a minute. Until a time, the pace does not explain the ban of an address with fewer.
-	safe      int
-	safeUntil time.Time
+	// safePerMinute is the rate of pages that a test has shown to be safe. It is trusted until safeUntil.
+	safePerMinute int
+	safeUntil     time.Time
 }
 
-// lastMinute estimates the pages that an address has had in the minute before its latest request.
-func (a *address) lastMinute() int {
-	return min(a.cycle.pages, int(time.Minute/max(a.gap, time.Millisecond)))
+// pagesInLastMinute estimates how many pages an address fetched in the minute before its latest request.
+func (a *address) pagesInLastMinute() int {
+	return min(a.sinceBlock.pages, int(time.Minute/max(a.gap, time.Millisecond)))
 }
 
-// refusedInterval returns the interval at which an address was refused. Gaps beyond its pace come from a crawl that stalls.
+// refusedInterval returns the time between requests at which an address was refused. It is at most the
+// address's pace, because longer times only show that the crawl has stalled.
 func (a *address) refusedInterval() time.Duration {
-	return min(a.gap, cmp.Or(a.learner.interval(), a.gap))
+	return min(a.gap, cmp.Or(a.pace.interval(), a.gap))
 }
 
-// covers reports whether a scout has lately been faster than an address, so that the pace does not explain its ban.
-func (t *banTest) covers(a *address, now time.Time) bool {
-	return now.Before(t.safeUntil) && a.lastMinute() <= t.safe
+// rulesOutPace reports whether a recent test was served at least as fast as a refused address has gone,
+// so that the speed of that address cannot be the cause of its ban.
+func (b *banTest) rulesOutPace(a *address, now time.Time) bool {
+	return now.Before(b.safeUntil) && a.pagesInLastMinute() <= b.safePerMinute
 }
 
-// beginBlock takes an address whose block may be due to its pace.
-func (t *banTest) beginBlock(a *address, now time.Time) {
-	if t.began.IsZero() {
-		t.began = now
+// beginBlock records the speed of a newly refused address, which may have been banned for that speed.
+func (b *banTest) beginBlock(a *address, now time.Time) {
+	if b.began.IsZero() {
+		b.began = now
 	}
-	if t.pause > 0 {
-		t.reviewPause(a, now)
+	if b.pause > 0 {
+		b.reviewPause(a, now)
 	}
-	t.pages = max(t.pages, a.lastMinute())
-	if t.gap == 0 || (a.gap > 0 && a.gap < t.gap) {
-		t.gap = a.gap
+
+	b.mostPerMinute = max(b.mostPerMinute, a.pagesInLastMinute())
+	if b.shortestGap == 0 || (a.gap > 0 && a.gap < b.shortestGap) {
+		b.shortestGap = a.gap
 	}
-	t.blocked++
-	a.block.tested = true
+
+	b.blocked++
+	a.block.inBanTest = true
 }
 
-// reviewPause takes an address whose block begins in the pause after a scout.
-//
-// TestBansOneByOneInALongList and TestSlowdownDoesNotProlongBans of internal/tests/yield fail without this.
-func (t *banTest) reviewPause(a *address, now time.Time) {
-	t.further++
-	futile := t.gap > 0 && a.learner.start > 0 && a.refusedInterval() > futileSlowdown*t.gap
-	if futile || t.further >= bansPerScout {
-		t.pause = 0
-		t.due = now
-	} else if next := now.Add(firstBanPause / 2); t.due.Before(next) { // While bans go on, the next scout may be among them.
-		t.due = next
+// reviewPause reschedules the next test of full speed when another address is refused after a failed test.
+// The test is due immediately if the slowdown evidently does not stop the bans.
+// TestBansOneByOneInALongList and TestSlowdownDoesNotProlongBans in internal/tests/yield cover this.
+func (b *banTest) reviewPause(a *address, now time.Time) {
+	b.bansInPause++
+
+	ineffective := b.shortestGap > 0 && a.pace.safe > 0 && a.refusedInterval() > ineffectiveBanSlowdown*b.shortestGap
+	if ineffective || b.bansInPause >= bansPerScout {
+		b.pause = 0
+		b.due = now
+	} else if next := now.Add(banQuietTime); b.due.Before(next) {
+		b.due = next
 	}
 }
 
-// slowed returns the learner that follows the block of an address, given an estimate for a limit that only refuses.
-//
-// TestLimitThatBansLeavesMostOfALongList of internal/tests/yield fails without this.
-func (t *banTest) slowed(a *address, estimate learner) learner {
-	if t.lasted {
-		estimate.start = max(estimate.start, min(banSlowdown*a.refusedInterval(), maxInterval))
+// slowed lengthens an estimated interval to at least twice the refused interval, if the target has
+// already banned addresses. TestLimitThatBansLeavesMostOfALongList in internal/tests/yield covers this.
+func (b *banTest) slowed(a *address, estimate ramp) ramp {
+	if b.lasted {
+		estimate.safe = max(estimate.safe, min(banSlowdown*a.refusedInterval(), maxInterval))
 	}
 	return estimate
 }
 
-func (t *banTest) includes(b *block) bool {
-	return b.tested && !t.began.IsZero() && !b.began.Before(t.began)
+// includes reports whether a series of refusals is one of the possible bans that the test is about.
+func (b *banTest) includes(of *block) bool {
+	return of.inBanTest && !b.began.IsZero() && !of.began.Before(b.began)
 }
 
-// endBlock takes a block that a page has ended, and reports whether it was the last.
-func (t *banTest) endBlock(ended *block) bool {
-	if !t.includes(ended) {
-		return false
-	}
-	t.blocked--
-	return t.blocked == 0
-}
+// addRefusal schedules a test of full speed once refusals look like bans: they have gone on for 12 seconds,
+// or one has a Retry-After of five minutes or more and states no quota.
+func (b *banTest) addRefusal(of *block, r Refusal, now time.Time) {
+	b.lasted = b.lasted || (b.includes(of) && of.othersServed && now.Sub(of.began) >= lastingBlock)
 
-// fail begins the pause after a scout that was refused.
-func (t *banTest) fail(now time.Time) {
-	t.failed = true
-	t.further = 0
-	t.pause = min(max(pauseFactor*t.pause, firstBanPause), TTL)
-	t.due = now.Add(t.pause)
-}
-
-// refuse takes a refusal. The test is due once those have gone on for long, or one names a long wait.
-func (t *banTest) refuse(b *block, r Refusal, now time.Time) {
-	t.lasted = t.lasted || (t.includes(b) && b.apart && now.Sub(b.began) >= banAfter)
-	asked := r.Limit == 0 && r.RetryAfter >= banMemory/2
-	if at := t.began.Add(banAfter); t.due.IsZero() && !t.began.IsZero() && (asked || !now.Before(at)) {
-		t.due = at
+	longWait := r.Limit == 0 && r.RetryAfter >= banLength
+	if at := b.began.Add(lastingBlock); b.due.IsZero() && !b.began.IsZero() && (longWait || !now.Before(at)) {
+		b.due = at
 	}
 }
 
-// hasPassed reports whether the scout has had more pages than a limit would have allowed, even in two windows.
-func (t *banTest) hasPassed(now time.Time) bool {
-	return float64(t.fetched) > (t.minutes(now)+1)*float64(t.pages)+firstPages
+// hasPassed reports whether the address at full speed has fetched clearly more pages per minute than any
+// banned address did. It allows for one extra minute, because the test may span two windows of a limit.
+func (b *banTest) hasPassed(s scout, now time.Time) bool {
+	return float64(s.pages) > (s.minutes(now)+1)*float64(b.mostPerMinute)+banTestMargin
 }
 
-func (t *banTest) minutes(now time.Time) float64 { return max(now.Sub(t.since).Minutes(), 1) }
+// fail schedules another test of full speed after the testing address was refused. One failure proves no
+// rate limit, because some sites ban each address after a number of pages, at any pace.
+func (b *banTest) fail(now time.Time) {
+	b.failed = true
+	b.bansInPause = 0
+	b.pause = min(max(banPauseGrowth*b.pause, firstBanPause), maxBanPause)
+	b.due = now.Add(b.pause)
+}
 
-// concurrency returns how many requests the scout may have in flight. That grows, because a limit counts each of them as a refusal.
-func (t *banTest) concurrency() int { return 1 + t.fetched/pauseFactor }
-
-// classifyBlock takes a block that begins, and reports whether it says nothing new about the pace. Any other joins a wave.
-func (s *site) classifyBlock(a *address, v Attempt) (known bool) {
-	switch t := &s.bans.test; {
-	case a == t.scout:
-		why := decision.Because("it was refused, so the slowdown stays")
-		s.log.Act(decision.Tested, why.For("one address at full speed"))
-		s.setBanScout(nil, why)
-		s.setBlocking(harshLimit, why)
-		t.fail(v.Now)
-	case !s.shuns(a) && !t.covers(a, v.Now):
-		t.beginBlock(a, v.Now)
-		s.joinWave(a)
-		return false
+// conclude resets the test once the bans have turned out not to depend on the pace. It keeps only the
+// rate of pages that a test at full speed has shown to be safe.
+func (b *banTest) conclude(s scout, now time.Time) {
+	if s.address != nil && b.hasPassed(s, now) {
+		b.safePerMinute = int(float64(s.pages) / s.minutes(now))
+		b.safeUntil = now.Add(banTestMemory)
 	}
-	return true
+	*b = banTest{safePerMinute: b.safePerMinute, safeUntil: b.safeUntil}
 }
 
-// advanceBanTest takes a page.
-//
-// TestBans of internal/tests/yield fails without this.
-func (s *site) advanceBanTest(a *address, v Attempt) {
-	switch t := &s.bans.test; {
-	case a == t.scout:
-		t.fetched++
-		if t.hasPassed(v.Now) {
-			why := decision.Because("it fetched %d pages without a refusal", t.fetched)
-			s.log.Act(decision.Tested, why.For("one address at full speed"))
-			s.acceptBans(why, v.Now)
+// advanceBanTest counts a page of the address that tests full speed after bans, and undoes the slowdown
+// if the test has passed. If a test is due, the address that has fetched the page starts it.
+func (t *target) advanceBanTest(a *address, v Attempt) {
+	switch test, s := &t.bans.test, &t.scouts.afterBans; {
+	case a == s.address:
+		s.addPage()
+		if test.hasPassed(*s, v.Now) {
+			why := decision.Because("it fetched %d pages without a refusal", s.pages)
+			t.log.Act(decision.Tested, why.For("one address at full speed"))
+			t.concludeSingleBans(why, v.Now)
 		}
-	case t.due.IsZero(), v.Now.Before(t.due), t.scout != nil && v.Now.Sub(t.scout.sent) < time.Minute:
-	case s.needsBanTest() && !v.Session && a.block == nil && a.learner.interval() > 0:
-		s.setBanScout(a, decision.Because("one address runs at full speed, to test whether the pace has caused %v", decision.N(t.blocked, "block")))
-		t.since = v.Now
-		t.fetched = 0
+	case test.due.IsZero(), v.Now.Before(test.due), s.isActive(fullSpeedScoutTimeout, v.Now):
+	case t.needsBanTest() && !v.Session && a.block == nil && a.pace.interval() > 0:
+		why := decision.Because("one address runs at full speed, to test whether the pace has caused %v", decision.N(test.blocked, "block"))
+		t.scouts.start(s, a, why, v.Now)
 	}
 }
 
-// needsBanTest reports whether the blocks may be bans. If all earlier ones have ended, a scout would probably only earn another. A 429 costs less,
-// and that of a scout keeps a pace that a burst has taught from shrinking too fast. TestFirstPagesWaitForTheirLimit of internal/tests/yield
-// fails without that.
-func (s *site) needsBanTest() bool {
-	return s.bans.kind != curedBlocks && !s.bans.restored && (!s.bans.allReturned || !s.refusalKinds[TooMany].IsZero())
+// failBanTest concludes that the target bans for speed, because the address at full speed was refused.
+func (t *target) failBanTest(now time.Time) {
+	why := decision.Because("it was refused, so the slowdown stays")
+	t.log.Act(decision.Tested, why.For("one address at full speed"))
+	t.scouts.stop(&t.scouts.afterBans, why)
+	t.setBlockKind(bansOnExcess, why)
+	t.bans.test.fail(now)
 }
 
-// accepted returns the test after the bans have turned out not to follow the pace.
-func (t *banTest) accepted(now time.Time) banTest {
-	if t.scout == nil || !t.hasPassed(now) {
-		return banTest{safe: t.safe, safeUntil: t.safeUntil}
-	}
-	return banTest{safe: int(float64(t.fetched) / t.minutes(now)), safeUntil: now.Add(banMemory)}
+// needsBanTest reports whether the refusals may be bans, so that a test at full speed is worth its risk.
+// If all refused addresses have come back, the test would probably just cause another block. It still
+// runs at a target that answers 429, where a refusal costs little and keeps the pace from rising too fast.
+// TestFirstPagesWaitForTheirLimit in internal/tests/yield covers that case.
+func (t *target) needsBanTest() bool {
+	return t.bans.kind != temporaryBlocks && !t.bans.restored && (!t.bans.allReturned || !t.refusalKinds[TooMany].IsZero())
 }

@@ -2,50 +2,78 @@ package pace
 
 import (
 	"math"
+	"strconv"
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/decision"
 )
 
-// concurrency is a limit on the requests that an address has in flight. It shows in refusals that come as soon as requests overlap, and
-// never without. The opening burst at a rate limit looks the same, so the address gets an interval too: if the limit on requests at
-// once is right, no refusal stops that from falling away, and if it is wrong, the next one ends it.
+// A first refusal suggests a concurrency limit only if it comes early: after at most earlyPagesPerRequest
+// pages for each request that the address had in flight.
+const earlyPagesPerRequest = 4
+
+// concurrency learns a limit on the requests that one address may have in flight, such as nginx's
+// limit_conn. Such a limit refuses as soon as requests overlap, and never refuses a single request.
+//
+// The first burst at a rate limit looks the same, so the address is slowed as well. If the concurrency
+// limit is right, the address regains full speed. If it is wrong, the next refusal removes it.
 type concurrency struct {
-	most  int // the limit, or 0 for none
+	log decision.Recorder
+	// most is the number of concurrent requests that each address may have, or 0 for any number.
+	most  int
 	since time.Time
 }
 
-// refuse applies the first refusal of a block. first reports whether the target has not slowed any address yet. Some sites limit
-// the connections of an address, as nginx's limit_conn does.
-//
-// TestIdleLeaseOfSessionDoesNotFillLearnedConcurrency of package lease fails without this.
-func (c *concurrency) refuse(a *address, v Attempt, r Refusal, first bool, log decision.Recorder) {
-	switch {
-	case c.since.IsZero() && first && r.Confirmed && a.cycle.pagesBefore(v.Sent) <= pauseFactor*(v.Concurrent+1):
+// beginBlock sets a concurrency limit if the target's first refusal came early, while requests overlapped.
+// It removes the limit if a request is refused although the limit was already in force.
+func (c *concurrency) beginBlock(a *address, v Attempt, r Refusal, firstSlowdown bool) {
+	switch p := a.sinceBlock; {
+	case c.since.IsZero() && firstSlowdown && r.Confirmed && p.pagesBefore(v.Sent) <= earlyPagesPerRequest*(v.Concurrent+1):
 		c.since = v.Now
 		if v.Concurrent > 0 {
-			served := max(int(math.Round(ratio(a.cycle.busy, max(a.cycle.last, 1)))), 1)
-			c.set(served, log, decision.Because("an address was refused while it had %d requests in flight", v.Concurrent+1))
+			served := max(int(math.Round(ratio(p.busy, max(p.elapsed, 1)))), 1)
+			c.set(served, decision.Because("an address was refused while it had %d requests in flight", v.Concurrent+1))
 		}
 	case v.Sent.After(c.since):
-		c.set(0, log, decision.Because("the refusals go on with fewer requests in flight"))
+		c.set(0, decision.Because("the refusals go on with fewer requests in flight"))
 	default:
-		c.check(v, log)
+		c.endIfAlone(v)
 	}
 }
 
-// check ends the limit if a request was refused that was alone. A site that limits only concurrent requests serves a single one.
-func (c *concurrency) check(v Attempt, log decision.Recorder) {
+// endIfAlone removes the concurrency limit if a refused request was the only request of its address.
+func (c *concurrency) endIfAlone(v Attempt) {
 	if v.Concurrent == 0 {
-		c.set(0, log, decision.Because("single requests are refused too, so concurrency is not the cause"))
+		c.set(0, decision.Because("single requests are refused too, so concurrency is not the cause"))
 	}
 }
 
-// forget ends the limit, and allows it to be learned again.
-func (c *concurrency) forget(log decision.Recorder, why decision.Reason) {
-	c.set(0, log, why)
+// forget removes the concurrency limit, and allows a new limit to be learned.
+func (c *concurrency) forget(why decision.Reason) {
+	c.set(0, why)
 	c.since = time.Time{}
 }
 
-// next returns the limit that a scout tries.
-func (c *concurrency) next() int { return c.most + (c.most+1)/2 }
+// set changes the limit on concurrent requests, and logs the reason.
+func (c *concurrency) set(most int, why decision.Reason) {
+	c.log.Change(concurrencyName(c.most), concurrencyName(most), why)
+	switch {
+	case most == c.most:
+	case most == 0:
+		c.log.Act(decision.SpedUp, why.For("to any number of concurrent requests"))
+	default:
+		c.log.Act(decision.LimitedConcurrency, why.For("to %v per address", decision.N(most, "request")))
+	}
+
+	c.most = most
+}
+
+func concurrencyName(most int) string {
+	if most == 0 {
+		return "any concurrency"
+	}
+	return strconv.Itoa(most) + " at a time"
+}
+
+// raisedConcurrency returns the next higher concurrency limit to try, which is 50% more, rounded up.
+func raisedConcurrency(most int) int { return most + (most+1)/2 }

@@ -2,62 +2,73 @@ package pace
 
 import "time"
 
-// RefusalKind is the way in which a target refuses.
+// RefusalKind is the way in which a target refuses a request.
 type RefusalKind int
 
-// The kinds of refusal.
 const (
-	TooMany     RefusalKind = iota // status 429
-	Unavailable                    // status 503
-	Silent                         // a reset, or no answer in time
-	Denied                         // status 403 or a block page
+	// TooMany is a response with status 429.
+	TooMany RefusalKind = iota
+	// Unavailable is a response with status 503.
+	Unavailable
+	// Silent is a connection reset, or a request that gets no response in time.
+	Silent
+	// Denied is a response with status 403 or 451, or a block page.
+	Denied
 	kindCount
 )
 
-// answerName names the answer for people. Clients report various statuses as TooMany.
-func (r Refusal) answerName() string {
-	switch {
-	case r.Limit > 0:
-		return "a refusal that suggests a spent quota"
-	case r.RetryAfter > 0:
-		return "a refusal with a Retry-After"
-	}
-	return [...]string{"a refusal", "503", "no answer", "403, 451 or a block page"}[r.Kind]
-}
+const (
+	// kindMemory is how long a kind of refusal, such as 503, stays known as a rate limit's response.
+	kindMemory = 10 * time.Minute
+	// An address that is refused in the same way within repeatPages pages has met a rate limit.
+	repeatPages = 4
+	// An address that got no responses for some time has met a rate limit if that happens again within
+	// silenceRepeatFactor times that time.
+	silenceRepeatFactor = 4
+)
 
-// refusalKinds has the time at which a limit of a target has last given each answer. An unrelated refusal belongs to another event, and
-// says nothing about the pace: where a limit answers with 429, any other status may be a restart, and anywhere silence may be a pause
-// of the proxy. It shows a limit only if it follows the load, and so comes again soon, or if the status lasts while others are served.
+// refusalKinds records when a rate limit of a target last gave each kind of refusal. Other kinds say
+// nothing about the pace: where the limit answers 429, a 503 may be a restart, and a timeout may be a
+// pause of the proxy. Such a refusal counts as a limit only if it repeats soon or lasts for long.
 type refusalKinds [kindCount]time.Time
 
-// isUnrelated reports whether a refusal is of another kind than those of the limits. mayBePause is the result of site.mayBePause.
-//
-// TestOtherAnswersDoNotSlowALimitOf429 and TestAPauseOfAProxyTeachesNoPace fail without this.
-func (n *refusalKinds) isUnrelated(kind RefusalKind, mayBePause bool, now time.Time) bool {
+// isUnrelated reports whether a refusal differs in kind from the refusals of the target's known
+// limits. A missing response is unrelated only if the proxy may have paused, as mayBePause says.
+func (k *refusalKinds) isUnrelated(kind RefusalKind, mayBePause bool, now time.Time) bool {
 	switch {
-	case kind == TooMany, now.Sub(n[kind]) <= banMemory:
+	case kind == TooMany, now.Sub(k[kind]) <= kindMemory:
 		return false
 	case kind == Silent:
 		return mayBePause
 	}
-	return !n[TooMany].IsZero()
+	return !k[TooMany].IsZero()
 }
 
-// beginBlock takes the first refusal of a block. A site with a second limit refuses an address again within a few pages, in the
-// same way. One that limits by silence does so before the address has been served for much longer than it was silent.
-func (n *refusalKinds) beginBlock(a *address, kind RefusalKind, unrelated bool, now time.Time) {
-	soon := a.cycle.pages < lonePages || (kind == Silent && now.Before(a.relapsesUntil))
-	a.block.unrelated = unrelated && !(a.kind == kind && soon)
-	a.kind = kind
+// beginBlock records the kind of the first refusal after a page. A refusal that seems unrelated to the
+// known limit counts as a second limit if the address was refused in the same way shortly before.
+func (k *refusalKinds) beginBlock(a *address, kind RefusalKind, unrelated bool, now time.Time) {
+	soon := a.sinceBlock.pages < repeatPages || (kind == Silent && now.Before(a.silenceRepeatsUntil))
+	a.block.unrelated = unrelated && !(a.lastRefusalKind == kind && soon)
+	a.lastRefusalKind = kind
+
 	if !a.block.unrelated {
-		n[kind] = now
+		k[kind] = now
 	}
 }
 
-// endBlock takes the length of a block that a page has ended. A second limit may show as one long block of an address.
-func (n *refusalKinds) endBlock(a *address, length time.Duration, now time.Time) {
-	a.relapsesUntil = now.Add(pauseFactor * max(length, minBlock))
-	if a.block.unrelated && a.kind != Silent && length >= banAfter {
-		n[a.kind] = now
+// endBlock records for how long an address was refused. A status that seemed unrelated to the known
+// limit counts as a second limit if it has lasted for 12 seconds.
+func (k *refusalKinds) endBlock(a *address, length time.Duration, now time.Time) {
+	a.silenceRepeatsUntil = now.Add(silenceRepeatFactor * max(length, longBlock))
+	if a.block.unrelated && a.lastRefusalKind != Silent && length >= lastingBlock {
+		k[a.lastRefusalKind] = now
 	}
+}
+
+// mayBePause reports whether a missing response may be due to a pause of the proxy. That is ruled out
+// if the address is close to a ban, or if several addresses fail together, as they do at a limit.
+// TestLimiters/haproxy-drop in internal/tests/yield covers this rule.
+func (t *target) mayBePause(a *address, now time.Time) bool {
+	together := a.block == nil && t.isInWave() && t.bans.wave.size+1 >= t.smallWave()
+	return t.affordsRefusal(a, now) && !together
 }

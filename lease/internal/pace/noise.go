@@ -6,150 +6,175 @@ import (
 )
 
 const (
-	// A refusal is lone if at least lonePages pages came before it, which prove their pace. Otherwise it is quick.
-	lonePages = 4
-	// So many quick refusals in a row show a limit: of one address also at a noisy target, and of any addresses one that may be new.
-	manyQuick, fleetQuick = 5, 3
-	// The rate of the fleet is proven by fleetPages in fleetTime or more. Answers that are in flight would distort a shorter time.
-	fleetPages, fleetTime = 25, 10 * time.Second
-	// A refusal contradicts a proven pace if the address and the whole fleet were slower by this factor.
+	// A refusal is isolated if its address has fetched at least isolatedPages pages since its previous
+	// refusal. Otherwise the refusal is clustered.
+	isolatedPages = 4
+	// An address that is refused manyClustered times in close succession has met a rate limit, even at a
+	// target that also refuses at random.
+	manyClustered = 5
+	// After fleetClustered refusals in close succession, at any addresses, the target may have a new limit,
+	// and the highest rate that it has accepted is measured anew.
+	fleetClustered = 3
+	// The page rate of all addresses together is measured over at least ratePages pages and rateTime. The
+	// responses in flight would distort a shorter measurement.
+	ratePages, rateTime = 25, 10 * time.Second
+	// A refusal looks random if the crawl was slower, by the factor slower, than the target has accepted.
 	slower = 1.1
-	// A fleet that noise has slowed by this factor speeds up all its addresses immediately.
+	// If random refusals have slowed the crawl by the factor farSlower, all addresses speed up immediately.
 	farSlower = 1.25
-	// A contradiction adds 1 to the score, and each other refusal takes scoreDecay. From noisyScore on, refusals are noise.
+	// Each refusal that looks random adds 1 to a score, and each other refusal subtracts scoreDecay. From a
+	// score of noisyScore on, the target is taken to refuse at random.
 	noisyScore, scoreDecay = 2, 0.1
-	// The usual number of pages between two refusals is a mean over so many of them.
+	// The usual number of pages between two refusals is averaged over usualRefusals refusals.
 	usualRefusals = 32
-	// Noise accounts for tolerance times the usual refusals, and for maxNoise a page at most.
-	tolerance, maxNoise = 2.5, 0.25
-	// So many further refusals end the verdict: of all addresses, or of one, which the pages of the others could hide.
+	// Randomness explains up to noiseTolerance times the usual share of refusals, but no more than maxNoise
+	// refusals per page.
+	noiseTolerance, maxNoise = 2.5, 0.25
+	// More than maxExcess refusals beyond the random share show a rate limit. They are also counted for each
+	// address, because the pages of other addresses could hide a limit on one address.
 	maxExcess = 8
 )
 
-// noise recognises a target that fails some requests at any pace, from the reports of clients that do not confirm their refusals.
-// Without it, each failure would slow their crawl further.
+// noise recognizes a target that refuses a share of the requests at any pace. It is for clients that report
+// every refusal without confirming it, whose crawl each random refusal would otherwise slow further.
 //
-// A limit does not refuse a pace that it has accepted from one refusal to the next, so refusals that do are a sign of noise. The
-// addresses then speed up, which tests the verdict: noise fails the same share of the requests as before, and a limit fails more.
+// A rate limit does not refuse a pace that it has accepted before, so such refusals look random. The
+// addresses then speed up, which tests the verdict: random refusals keep their share, and a limit
+// refuses more.
 type noise struct {
-	pages int // the pages of all addresses
+	pages int
+	score float64
+	// clustered counts the consecutive refusals that each came within a few pages of their address's last.
+	clustered int
 
-	score    float64
-	quick    int     // quick refusals of any addresses in a row
-	proving  mark    // the refusal from which the next rate is measured
-	rate     float64 // the latest proven one, in pages per second
-	bestRate float64 // the highest proven rate
+	// rate is the latest measurement of the pages per second over all addresses, and bestRate is the highest.
+	// The next measurement starts at the refusal rateFrom.
+	rate, bestRate float64
+	rateFrom       mark
 
-	latest   int     // the value of pages at the latest refusal
-	refusals int     // the number of refusals, up to usualRefusals
-	usual    float64 // pages between two refusals
-	before   float64 // usual at the verdict; later refusals can only lower the estimate of the noise
-	excess   float64 // refusals since the verdict that noise does not account for
+	pagesAtRefusal int
+	refusals       int
+	// usualPages is the mean number of pages between two refusals. usualAtVerdict keeps the value from when
+	// the refusals were judged random, so that a new limit cannot raise the share that counts as random.
+	usualPages, usualAtVerdict float64
+	// excess counts the refusals of all addresses beyond the share that randomness explains.
+	excess float64
 }
 
-// mark is the time of a refusal, and the value of noise.pages then.
+// mark records when a refused request was sent, and how many pages the target had served by then.
 type mark struct {
 	sent  time.Time
 	pages int
 }
 
-// addressNoise is the part of noise that each address has.
+// addressNoise holds the evidence on whether the refusals of one address are random.
 type addressNoise struct {
-	began  mark          // the first refusal of its last block
-	best   time.Duration // its shortest proven interval
-	quick  int           // its quick refusals in a row
-	excess float64       // its refusals that noise does not account for
+	lastBlock mark
+	// bestInterval is the shortest mean interval that the address has kept from one refusal to the next.
+	bestInterval time.Duration
+	// clustered counts the consecutive refusals of the address that came within a few pages of each other.
+	clustered int
+	// excess counts the refusals of the address beyond the share that randomness explains.
+	excess float64
 }
 
-// isNoisy reports whether the refusals of the target are taken for chance. Some sites fail a share of the requests at any pace.
-//
-// TestRefusalsAtAnyPaceStopSlowingTheCrawl fails without this.
+// isNoisy reports whether the target is taken to refuse a share of the requests at any pace.
 func (n *noise) isNoisy() bool { return n.score >= noisyScore }
 
-// excuses reports whether the refusals of an address say nothing about its pace. A noisy site may also limit one address, which
-// then gets many quick refusals.
-func (n *noise) excuses(a *address) bool { return n.isNoisy() && a.noise.quick < manyQuick }
+// explains reports whether the refusals of an address are taken to be random. They are not if many come in
+// close succession, because a site that refuses at random may also limit one address.
+func (n *noise) explains(a *address) bool { return n.isNoisy() && a.noise.clustered < manyClustered }
 
-// hurries reports whether an address should speed up without waiting for its next refusal. That is costly if the verdict is wrong.
-// A noisy site may have slowed the whole fleet before it was recognised.
-func (n *noise) hurries(a *address) bool { return n.excuses(a) && farSlower*n.rate < n.bestRate }
+// shouldHurry reports whether random refusals have slowed the crawl so much that an address should speed up
+// now, and not only after its next refusal.
+func (n *noise) shouldHurry(a *address) bool { return n.explains(a) && farSlower*n.rate < n.bestRate }
 
 func (n *noise) rateSince(m mark, sent time.Time) float64 {
 	return float64(n.pages-m.pages) / max(sent.Sub(m.sent), 1).Seconds()
 }
 
-// count takes every refusal. It keeps track of their share, and tests the verdict with that.
-func (n *noise) count(sent time.Time) {
-	pages := n.pages - n.latest
-	n.latest = n.pages
+func (n *noise) addPage() { n.pages++ }
+
+// addRefusal updates the share of requests that are refused, and checks that randomness still explains it.
+func (n *noise) addRefusal(sent time.Time) {
+	pages := n.pages - n.pagesAtRefusal
+	n.pagesAtRefusal = n.pages
 	n.refusals = min(n.refusals+1, usualRefusals)
-	n.usual += (float64(pages) - n.usual) / float64(n.refusals)
+	n.usualPages += (float64(pages) - n.usualPages) / float64(n.refusals)
+
 	if n.isNoisy() {
-		n.charge(&n.excess, pages)
+		n.addExcess(&n.excess, pages)
 	} else {
-		n.before = n.usual
+		n.usualAtVerdict = n.usualPages
 	}
-	n.proveRate(sent)
+	n.measureRate(sent)
 }
 
-// charge adds a refusal that has followed some pages to an excess. Beyond maxExcess the target has a limit after all, which may be
-// newer than the proven rate. A site with a limit refuses a growing share of the requests as the pace rises.
-//
-// TestALimitIsNotTakenForNoiseForLong fails without this.
-func (n *noise) charge(excess *float64, pages int) {
-	allowed := float64(pages) * min(tolerance/max(n.before, n.usual, 1), maxNoise)
+// addExcess adds a refusal to a counter, less the random refusals that are expected among the pages before
+// it. If the counter exceeds 8, the target has a rate limit after all, and refusals slow the crawl again.
+func (n *noise) addExcess(excess *float64, pages int) {
+	allowed := float64(pages) * min(noiseTolerance/max(n.usualAtVerdict, n.usualPages, 1), maxNoise)
 	*excess = max(*excess-allowed, 0) + 1
+
 	if *excess > maxExcess {
-		*excess, n.excess, n.score, n.bestRate, n.proving = 0, 0, 0, 0, mark{}
+		*excess = 0
+		n.excess = 0
+		n.score = 0
+		n.bestRate = 0
+		n.rateFrom = mark{}
 	}
 }
 
-// proveRate measures the rate of the fleet from an earlier refusal to this one.
-func (n *noise) proveRate(sent time.Time) {
-	if !n.proving.sent.IsZero() {
-		if n.pages-n.proving.pages < fleetPages || sent.Sub(n.proving.sent) < fleetTime {
+// measureRate measures the pages per second of all addresses, from an earlier refusal to the current refusal.
+func (n *noise) measureRate(sent time.Time) {
+	if !n.rateFrom.sent.IsZero() {
+		if n.pages-n.rateFrom.pages < ratePages || sent.Sub(n.rateFrom.sent) < rateTime {
 			return
 		}
-		n.rate = n.rateSince(n.proving, sent)
+		n.rate = n.rateSince(n.rateFrom, sent)
 		n.bestRate = max(n.bestRate, n.rate)
 	}
-	n.proving = mark{sent, n.pages}
+
+	n.rateFrom = mark{sent, n.pages}
 }
 
-// weigh takes the first refusal of a block.
-func (n *noise) weigh(a *address, sent time.Time) {
-	d, pages := &a.noise, a.cycle.pages
-	d.quick++
-	if pages >= lonePages {
-		d.quick, n.quick = 0, 0
+// beginBlock weighs an address's first refusal after a page as evidence for or against random refusals.
+func (n *noise) beginBlock(a *address, sent time.Time) {
+	own, pages := &a.noise, a.sinceBlock.pages
+	if pages >= isolatedPages {
+		own.clustered = 0
+		n.clustered = 0
 	} else {
-		n.quick++
+		own.clustered++
+		n.clustered++
 	}
-	if n.quick >= fleetQuick {
-		n.bestRate, n.proving = 0, mark{sent, n.pages}
+	if n.clustered >= fleetClustered {
+		n.bestRate = 0
+		n.rateFrom = mark{sent, n.pages}
 	}
+
 	switch {
 	case n.isNoisy():
-		n.charge(&d.excess, pages)
-	case n.contradicts(a, sent):
+		n.addExcess(&own.excess, pages)
+	case n.looksRandom(a, sent):
 		n.score++
 	default:
 		n.score = max(n.score-scoreDecay, 0)
 	}
-	if d.quick >= manyQuick {
-		d.best = 0
-	} else if d.quick == 0 && !d.began.sent.IsZero() {
-		mean := max(sent.Sub(d.began.sent), 1) / time.Duration(pages)
-		d.best = min(cmp.Or(d.best, mean), mean)
+
+	if own.clustered >= manyClustered {
+		own.bestInterval = 0
+	} else if own.clustered == 0 && !own.lastBlock.sent.IsZero() {
+		interval := max(sent.Sub(own.lastBlock.sent), 1) / time.Duration(pages)
+		own.bestInterval = min(cmp.Or(own.bestInterval, interval), interval)
 	}
-	d.began = mark{sent, n.pages}
+	own.lastBlock = mark{sent, n.pages}
 }
 
-// contradicts reports whether a refusal is lone, although the address and the fleet were slower than the target has accepted. A
-// site with a limit does not do that, but it does refuse a faster pace now and then.
-//
-// TestALimitIsNotTakenForNoiseForLong fails without this.
-func (n *noise) contradicts(a *address, sent time.Time) bool {
-	d := a.noise
-	return d.quick == 0 && d.best > 0 && a.gap > scale(d.best, slower) && slower*max(n.rateSince(d.began, sent), n.rate) < n.bestRate
+// looksRandom reports whether an isolated refusal came although both its address and the whole crawl were
+// slower than the target has accepted before. A rate limit would not refuse such a request.
+func (n *noise) looksRandom(a *address, sent time.Time) bool {
+	own := a.noise
+	addressIsSlower := own.bestInterval > 0 && a.gap > scale(own.bestInterval, slower)
+	return own.clustered == 0 && addressIsSlower && slower*max(n.rateSince(own.lastBlock, sent), n.rate) < n.bestRate
 }

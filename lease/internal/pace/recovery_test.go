@@ -126,10 +126,12 @@ func TestNoAddressRunsAheadOfALimitThatBans(t *testing.T) {
 	c := confirming(12, Denied)
 	c.run(time.Minute, always)
 	for range 10 {
-		c.run(time.Minute, func(address int, _ time.Time) bool { return address%2 == 0 })
-		if scout := c.sites["shop"].scout; scout.pages > 0 {
-			t.Fatalf("an address has run ahead at %v", scout.since)
-		}
+		c.run(time.Minute, func(address int, _ time.Time) bool {
+			if scout := c.targets["shop"].scouts.limit; scout.pages > 0 {
+				t.Fatalf("an address has run ahead at %v", scout.since)
+			}
+			return address%2 == 0
+		})
 	}
 }
 
@@ -161,8 +163,8 @@ func TestNewAddressIsNoFasterThanTheFastest(t *testing.T) {
 		c.run(time.Second, always)
 	}
 	c.run(20*time.Second, buckets(4*time.Second))
-	if fresh, fastest := c.interval("new"), min(c.interval("0"), c.interval("1")); fresh < fastest/2 {
-		t.Errorf("a new address gets %v, and the fastest one %v", fresh, fastest)
+	if got, fastest := c.interval("new"), min(c.interval("0"), c.interval("1")); got < fastest/2 {
+		t.Errorf("a new address gets %v, and the fastest one %v", got, fastest)
 	}
 }
 

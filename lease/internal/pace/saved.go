@@ -7,164 +7,198 @@ import (
 )
 
 const (
-	// saveInterval is the least time between two saves of a pace that only pages have changed.
+	// saveInterval is the least time between two saves of a pace that is only speeding up gradually.
 	saveInterval = time.Minute
-	// maxSavedBlock keeps a damaged save from overflowing computed times.
+	// maxSavedBlock bounds a restored block length, so that a damaged record cannot overflow computed times.
 	maxSavedBlock = 365 * 24 * time.Hour
 )
 
-// Saved is the pace of an address that a target has refused or, without a Proxy, that of all others. It replaces the previous one
-// of its target and proxy.
+// Saved is a pace as it is kept across restarts. It belongs to one address or, if Proxy is empty, to all
+// addresses without a record of their own. It replaces the previous record of its target and proxy.
 type Saved struct {
 	Pair
-	// Reach names the host or section that the pace applies to, as in [Table.SetReach]. It is set only without a Proxy.
+	// Reach names the host or section of the site that the pace applies to. It is set only if Proxy is empty.
 	Reach string
-	// Gone deletes it. Only Target and Proxy are then set.
+	// Gone is true if the record is to be deleted. Only Target and Proxy are then set.
 	Gone bool
-	// Interval falls to Edge within Horizon. All are 0 if there is no pace.
-	Interval, Edge, Horizon time.Duration
-	// Block is how long the blocks of the target last, or 0.
+	// Interval is the time between requests, which falls to RefusedInterval during RampDuration of successful
+	// crawling. All three are 0 at full speed.
+	Interval, RefusedInterval, RampDuration time.Duration
+	// Block is for how long the target usually blocks an address that exceeds its limit, or 0.
 	Block time.Duration
-	// Strikes is the number of recent refusals of the address that the target may count towards a ban.
+	// Strikes is the number of recent refusals of the address, which the target may count towards a ban.
 	Strikes int
-	// Struck is when the backoff after the last of those has ended.
+	// Struck is when the backoff after the address's last refusal ended.
 	Struck time.Time
-	// Slowed is the time of the latest slowdown, and At that of the save.
+	// Slowed is the time of the latest slowdown, and At is the time at which the record was saved.
 	Slowed, At time.Time
 }
 
-// SetReach keeps a text with the pace of a target, by which the caller knows the requests that the pace is for. The text is saved and
-// forgotten with the pace.
-func (t *Table) SetReach(target, text string, now time.Time) {
-	s := t.site(target, now)
-	changed := s.reach != text
-	s.reach = text
-	if changed && !s.saved.IsZero() {
-		s.saveFresh(now)
+// SetReach stores the caller's description of the host or section that a target's pace applies to. The text is
+// saved and forgotten together with the pace.
+func (tb *Table) SetReach(name, text string, now time.Time) {
+	t := tb.touch(name, now)
+	changed := t.reach != text
+	t.reach = text
+
+	if changed && !t.savedAt.IsZero() {
+		t.saveDefaultPace(now)
 	}
 }
 
-// Reach returns the text of [Table.SetReach], or "".
-func (t *Table) Reach(target string) string {
-	if s := t.sites[target]; s != nil {
-		return s.reach
+// Reach returns the description of the host or section that a target's pace applies to, or "" if none is set.
+func (tb *Table) Reach(name string) string {
+	if t := tb.targets[name]; t != nil {
+		return t.reach
 	}
 	return ""
 }
 
-// Restore adds what an earlier process has saved, oldest first. It drops an interval that cannot be right.
-func (t *Table) Restore(saved Saved) {
-	s := t.site(saved.Target, saved.At)
-	defer t.recount(s, len(s.addresses))
-	t.markLimiting(s)
-	var l learner
-	if saved.Interval >= minInterval && saved.Edge > 0 && saved.Edge <= saved.Interval && saved.Horizon > 0 {
-		l = learner{start: min(saved.Interval, maxInterval), edge: min(saved.Edge, maxInterval), horizon: min(saved.Horizon, maxHorizon)}
-		l.eased = saved.Block >= minBlock
-	}
-	s.usualBlock = min(max(saved.Block, 0), maxSavedBlock)
-	s.slowed = saved.Slowed
-	s.refusedAt = l.edge
-	s.bans.restored = s.bans.restored || l.start > 0
-	if saved.Proxy == "" {
-		why := decision.Because("an earlier run has learned this pace")
-		s.setPace(l, why)
-		s.saved = saved.At
-		s.reach = saved.Reach
-		s.postponeScout(why, saved.At)
+// Restore loads a pace that an earlier process has saved. The caller must pass the oldest record first.
+func (tb *Table) Restore(saved Saved) {
+	t := tb.touch(saved.Target, saved.At)
+	defer tb.countAddresses(t, t.addresses.len())
+
+	tb.markLimiting(t)
+	pace := saved.pace()
+	t.profile.usualBlock = min(max(saved.Block, 0), maxSavedBlock)
+	t.slowdowns.last = saved.Slowed
+	t.slowdowns.refusedGap = pace.refused
+	t.bans.restored = t.bans.restored || pace.safe > 0
+
+	if saved.Proxy != "" {
+		t.restoreAddress(saved, pace)
 		return
 	}
-	a := s.address(Attempt{Pair: saved.Pair, Now: saved.At})
-	a.learner = l
+
+	why := decision.Because("an earlier run has learned this pace")
+	t.setDefaultPace(pace, why)
+	t.savedAt = saved.At
+	t.reach = saved.Reach
+	t.scouts.postpone(why, saved.At)
+}
+
+// pace returns the pace in a saved record, or full speed if the record's values cannot be right.
+func (s Saved) pace() ramp {
+	if s.Interval < minInterval || s.RefusedInterval <= 0 || s.RefusedInterval > s.Interval || s.RampDuration <= 0 {
+		return ramp{}
+	}
+
+	return ramp{
+		safe:     min(s.Interval, maxInterval),
+		refused:  min(s.RefusedInterval, maxInterval),
+		duration: min(s.RampDuration, maxRampDuration),
+		eased:    s.Block >= longBlock,
+	}
+}
+
+func (t *target) restoreAddress(saved Saved, pace ramp) {
+	a := t.use(Attempt{Pair: saved.Pair, Now: saved.At})
 	a.served = true
 	a.blocks = 1
-	a.sent = saved.At
-	a.saved = saved.At
-	if saved.Strikes > 0 && l.start > 0 {
-		s.restoreStrikes(a, saved)
+	a.lastSent = saved.At
+	a.savedAt = saved.At
+
+	if saved.Strikes > 0 && pace.safe > 0 {
+		t.restoreStrikes(a, saved)
+		// The target's token bucket may have refilled during the restart, and would hide too fast a pace for a
+		// while. An address that is at risk of a ban therefore regains speed slowly.
+		pace = pace.outlasting(assumedBurst)
 	}
-	s.count(a)
+	t.addresses.replacePace(a, pace)
 }
 
-// restoreStrikes keeps an address away from a ban, because the target has not forgotten its refusals. Its bucket may have filled
-// since, which hides a pace that is too quick for one burst.
-//
-// TestStrikesExpireOverShortRuns fails without this.
-func (s *site) restoreStrikes(a *address, saved Saved) {
+// restoreStrikes restores the count of an address's recent refusals, because the target still counts them
+// towards a ban after the crawler has restarted.
+func (t *target) restoreStrikes(a *address, saved Saved) {
 	a.strikes = min(saved.Strikes, banStrikes)
 	a.backoffEnd = saved.Struck
-	a.lessonsLeft = lessonsPerRefusal
-	a.learner = a.learner.outlasting(firstPages)
-	if end := saved.Struck.Add(banMemory); end.After(s.trustedUntil) {
-		s.trustedUntil = end
+	a.adoptionsLeft = maxAdoptions
+
+	if end := saved.Struck.Add(banMemory); end.After(t.trustedUntil) {
+		t.trustedUntil = end
 	}
 }
 
-// trustsRefusals reports whether refusals need no comparison. A new process knows the pace, but would spend the addresses' last
-// strikes on confirming the limit again. A site goes on counting them while the crawler restarts.
-//
-// TestStrikesExpireOverShortRuns fails without this.
-func (s *site) trustsRefusals(now time.Time) bool { return now.Before(s.trustedUntil) && !s.tolerant }
+// trustsRefusals reports whether clients should report refusals without confirming them, shortly after a
+// restart. The limit is already known, and confirming it again could cost enough refusals for a ban.
+func (t *target) trustsRefusals(now time.Time) bool {
+	return now.Before(t.trustedUntil) && !t.profile.doesNotBan
+}
 
-func (s *site) saveIfDue(a *address, now time.Time) {
-	if !a.saved.IsZero() && now.Sub(a.saved) >= saveInterval {
-		s.save(a, now)
-	} else if now.Sub(s.saved) >= saveInterval {
-		s.saveFresh(now)
+func (t *target) saveIfDue(a *address, now time.Time) {
+	if !a.savedAt.IsZero() && now.Sub(a.savedAt) >= saveInterval {
+		t.save(a, now)
+	} else if now.Sub(t.savedAt) >= saveInterval {
+		t.saveDefaultPace(now)
 	}
 }
 
-// save saves the site, and the address unless the target has never served it.
-func (s *site) save(a *address, now time.Time) {
-	s.saveFresh(now)
+// updateSaved saves an address again if it has a saved record, so that a restart brings back no outdated pace.
+func (t *target) updateSaved(a *address, now time.Time) {
+	if !a.savedAt.IsZero() {
+		t.save(a, now)
+	}
+}
+
+// save saves the pace for new addresses, and also the pace of the given address if it was ever served.
+func (t *target) save(a *address, now time.Time) {
+	t.saveDefaultPace(now)
 	if !a.served {
 		return
 	}
-	a.saved = now
-	l := a.learner
-	if a.block != nil && s.lesson.final && !s.lesson.void { // A page has shown that there is no outage.
-		l = a.block.next
+
+	// The slower pace of a refused address is saved only once a page has shown that the target is not down.
+	pace := a.pace
+	if t.shared.committed && !t.shared.canceled {
+		pace = a.upcomingPace()
 	}
-	saved := Saved{Pair: Pair{s.target, a.proxy, a.exit}, At: now}
-	if s.banMargin(a, now) < 1 {
+
+	saved := Saved{Pair: Pair{t.name, a.proxy, a.exit}, At: now}
+	if t.banMargin(a, now) < 1 {
 		saved.Strikes = a.strikes
 		saved.Struck = a.backoffEnd
 	}
-	s.write(saved, l)
+
+	a.savedAt = now
+	t.write(saved, pace)
 }
 
-// saveBlocked saves the site, and the paces with which its blocked addresses will return.
-func (s *site) saveBlocked(now time.Time) {
-	s.saveFresh(now)
-	for _, a := range s.addresses {
+// saveBlocked saves the pace for new addresses, and the paces with which the refused addresses will resume.
+func (t *target) saveBlocked(now time.Time) {
+	t.saveDefaultPace(now)
+	for a := range t.addresses.all() {
 		if a.block != nil && a.served {
-			s.save(a, now)
+			t.save(a, now)
 		}
 	}
 }
 
-func (s *site) saveFresh(now time.Time) {
-	s.saved = now
-	s.write(Saved{Pair: Pair{Target: s.target}, Reach: s.reach, At: now}, s.fresh)
+func (t *target) saveDefaultPace(now time.Time) {
+	t.savedAt = now
+	t.write(Saved{Pair: Pair{Target: t.name}, Reach: t.reach, At: now}, t.addresses.defaultPace)
 }
 
-// write completes a save with a pace, and passes it on.
-func (s *site) write(saved Saved, l learner) {
-	if s.table.Save == nil {
+// write fills a record with the current state of a pace, and passes the record to the callback Table.Save.
+func (t *target) write(saved Saved, pace ramp) {
+	save := *t.onSave
+	if save == nil {
 		return
 	}
-	saved.Interval = l.interval()
-	saved.Block = s.usualBlock
-	saved.Slowed = s.slowed
+
+	saved.Interval = pace.interval()
+	saved.Block = t.profile.usualBlock
+	saved.Slowed = t.slowdowns.last
 	if saved.Interval > 0 {
-		saved.Edge, saved.Horizon = min(l.edge, scale(saved.Interval, 1/minSlowdown)), max(l.horizon-l.progress, l.horizon/2)
+		saved.RefusedInterval = min(pace.refused, scale(saved.Interval, 1/minSlowdown))
+		saved.RampDuration = max(pace.duration-pace.progress, pace.duration/2)
 	}
-	s.table.Save(saved)
+	save(saved)
 }
 
-// unsave deletes the pace of a proxy, if that was ever saved.
-func (s *site) unsave(proxy string, saved time.Time) {
-	if s.table.Save != nil && !saved.IsZero() {
-		s.table.Save(Saved{Pair: Pair{Target: s.target, Proxy: proxy}, Gone: true})
+// unsave deletes the saved pace of a proxy, if its pace was ever saved.
+func (t *target) unsave(proxy string, savedAt time.Time) {
+	if save := *t.onSave; save != nil && !savedAt.IsZero() {
+		save(Saved{Pair: Pair{Target: t.name, Proxy: proxy}, Gone: true})
 	}
 }

@@ -23,7 +23,7 @@ func (c *crawl) restarted(crawls func()) *crawl {
 func TestStrikesExpireOverShortRuns(t *testing.T) {
 	const interval = 5 * time.Second
 	c := confirming(1, TooMany)
-	c.Restore(Saved{Pair: Pair{Target: "shop", Proxy: "0"}, Interval: interval, Edge: interval / 2, Horizon: time.Hour, Strikes: 2, Struck: c.now, At: c.now})
+	c.Restore(Saved{Pair: Pair{Target: "shop", Proxy: "0"}, Interval: interval, RefusedInterval: interval / 2, RampDuration: time.Hour, Strikes: 2, Struck: c.now, At: c.now})
 	for run := range 4 {
 		trustedUntil := c.Limits(Attempt{Pair: Pair{Target: "shop", Proxy: "0"}, Now: c.now, Proxies: 1}).Scout
 		if want := run < 2; trustedUntil != want {
@@ -36,8 +36,8 @@ func TestStrikesExpireOverShortRuns(t *testing.T) {
 func TestOneBanKeepsARestoredPace(t *testing.T) {
 	const interval = 5 * time.Second
 	c := confirming(12, Denied)
-	c.Restore(Saved{Pair: Pair{Target: "shop"}, Interval: interval, Edge: interval * 9 / 10, Horizon: time.Hour, At: c.now})
-	c.sites["shop"].scout.due = c.now.Add(time.Hour) // a scout would find that there is no limit
+	c.Restore(Saved{Pair: Pair{Target: "shop"}, Interval: interval, RefusedInterval: interval * 9 / 10, RampDuration: time.Hour, At: c.now})
+	c.targets["shop"].scouts.schedule.due = c.now.Add(time.Hour) // a scout would find that there is no limit
 	c.run(12*time.Second, always)
 	c.run(time.Minute, func(address int, _ time.Time) bool { return address < 11 })
 	if got := c.interval("new"); got < interval/2 {
@@ -47,7 +47,7 @@ func TestOneBanKeepsARestoredPace(t *testing.T) {
 
 func TestLimitThatBansIsRecognizedAtARestoredPace(t *testing.T) {
 	c := confirming(12, Denied)
-	c.Restore(Saved{Pair: Pair{Target: "shop"}, Interval: time.Second, Edge: time.Second * 9 / 10, Horizon: time.Hour, At: c.now})
+	c.Restore(Saved{Pair: Pair{Target: "shop"}, Interval: time.Second, RefusedInterval: time.Second * 9 / 10, RampDuration: time.Hour, At: c.now})
 	c.run(10*time.Second, always)
 	c.run(10*time.Minute, func(address int, _ time.Time) bool { return address%2 == 0 })
 	if got := c.interval("0"); got < time.Second {

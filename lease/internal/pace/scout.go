@@ -6,120 +6,207 @@ import (
 	"github.com/proxyfleet/fleet/internal/decision"
 )
 
-// The least time between two scouts, and the longest where a refusal is cheap.
-const minScoutPause, cheapScoutPause = 15 * time.Second, 30 * time.Second
+const (
+	// The pause between two tests of a limit is the limit's age divided by scoutPauseDivisor, and at least
+	// minScoutPause. At a target that does not ban, the pause is at most cheapScoutPause.
+	scoutPauseDivisor, minScoutPause, cheapScoutPause = 4, 15 * time.Second, 30 * time.Second
+	// Refusals of requests in flight delay the next test of a limit by at most maxScoutPauses usual pauses.
+	maxScoutPauses = 4
+	// The address that tests a limit goes scoutSpeedup times as fast as its pace, and waits no longer than
+	// maxScoutInterval between requests.
+	scoutSpeedup, maxScoutInterval = 4, 2 * time.Second
+	// An address that tests full speed starts with one request at a time, and gains one more for every
+	// pagesPerConcurrent pages. A limit would refuse all requests in flight, and count each towards a ban.
+	pagesPerConcurrent = 4
+	// A test is given up if its address sends no request for limitScoutTimeout or, in a test at full speed,
+	// for fullSpeedScoutTimeout.
+	limitScoutTimeout, fullSpeedScoutTimeout = 15 * time.Minute, time.Minute
+)
 
-// scout is the one address that runs ahead of its pace or its quota. A limit that has gone, or never was, thus costs seconds, and one
-// that holds costs a single refusal.
+// scout is one address that goes faster than the others, to test whether their slowdown is needed. The zero
+// value means that no test is running.
 type scout struct {
-	address *address // the address that runs ahead, or nil
+	address *address
 	since   time.Time
 	pages   int
-	cheap   bool // the target does not ban, and its clients tell its limit from chance
-	refused bool // a scout has met the limit
-
-	first, due time.Time // when the target first held a request back, and when the next address may run ahead
 }
 
-// postponeScout ends the run. The longer a limit has held, the longer it takes until the next one.
-func (s *site) postponeScout(why decision.Reason, now time.Time) {
-	s.setScout(nil, why)
-	c := &s.scout
-	if c.first.IsZero() {
-		c.first = now
-	}
-	c.due = now.Add(max(c.pause(now), c.due.Sub(now)))
+func (s *scout) addPage() { s.pages++ }
+
+// isActive reports whether a test is running, and its address has sent a request within the timeout.
+func (s *scout) isActive(timeout time.Duration, now time.Time) bool {
+	return s.address != nil && now.Sub(s.address.lastSent) < timeout
 }
 
-// pause returns the time until the next run. It grows, because a site that has kept its limit for long will probably keep it, and
-// counts the refusal of each scout.
-//
-// TestABlockAtAProvenPaceSlowsTheAddress fails without this.
-func (c *scout) pause(now time.Time) time.Duration {
-	pause := max(now.Sub(c.first)/outageShare, minScoutPause)
-	if c.cheap {
+// minutes returns for how many minutes a test has been running, but at least 1.
+func (s *scout) minutes(now time.Time) float64 { return max(now.Sub(s.since).Minutes(), 1) }
+
+// scouts knows which addresses of a target are testing a faster pace, and how fast each of them may go.
+type scouts struct {
+	log decision.Recorder
+
+	// limit is the address that exceeds its pace or its quota, to test whether the limit still holds.
+	limit scout
+	// afterBans is the address that runs at full speed, to test whether speed has caused the recent bans.
+	afterBans scout
+	// chance is the address that runs at full speed, to test whether the target refuses at random.
+	chance scout
+
+	schedule scoutSchedule
+}
+
+// scoutSchedule decides when an address next tests whether the target's limit still holds.
+type scoutSchedule struct {
+	// limitSince is when the limit was first learned, and due is the earliest time of the next test.
+	limitSince, due time.Time
+	// refusalIsCheap is true if the target does not ban and the clients filter out random refusals, so that
+	// the limit can be tested often.
+	refusalIsCheap bool
+	// wasRefused is true once a test of a faster pace has been refused, which confirms the limit.
+	wasRefused bool
+}
+
+// pause returns the time between two tests of a limit. It grows with the limit's age, because an old limit
+// will probably stay, and the target may count each test's refusal towards a ban.
+func (s *scoutSchedule) pause(now time.Time) time.Duration {
+	pause := max(now.Sub(s.limitSince)/scoutPauseDivisor, minScoutPause)
+	if s.refusalIsCheap {
 		return min(pause, cheapScoutPause)
 	}
 	return pause
 }
 
-// charge postpones the next run for a further request that was in flight when a paced address met the limit. Where refusals arrive
-// slowly, a scout costs several of them too. Such a site counts each of them towards a ban.
-func (c *scout) charge(a *address, now time.Time) {
-	if a.block != nil && a.learner.start > 0 && !c.first.IsZero() {
-		c.due = minTime(c.due.Add(c.pause(now)), now.Add(pauseFactor*c.pause(now)))
+// start lets an address begin one of the tests of a faster pace, and logs the reason.
+func (s *scouts) start(which *scout, a *address, why decision.Reason, now time.Time) {
+	s.log.ChangeAddress(a.proxy, "paced", "scout", why)
+	*which = scout{address: a, since: now}
+}
+
+// stop ends one of the tests of a faster pace if it is running, and logs the reason.
+func (s *scouts) stop(which *scout, why decision.Reason) {
+	if which.address != nil {
+		s.log.ChangeAddress(which.address.proxy, "scout", "scout ended", why)
+	}
+	*which = scout{}
+}
+
+// drop ends the tests of an address that is being forgotten. A test for random refusals is left to time out.
+func (s *scouts) drop(a *address) {
+	why := decision.Because("its address is out of use")
+	if a == s.limit.address {
+		s.stop(&s.limit, why)
+	}
+	if a == s.afterBans.address {
+		s.stop(&s.afterBans, why)
 	}
 }
 
-// advanceScout applies a page to the scout, and chooses a new one when that is due. Sites raise or lift their limits without
-// notice.
-//
-// TestABlockAtAProvenPaceSlowsTheAddress fails without this.
-func (s *site) advanceScout(a *address, v Attempt) {
-	switch c := &s.scout; {
-	case c.address == a && a.quota.Left(v.Now) < 0:
-		s.dropQuotas(v.Now)
-		s.postponeScout(decision.Because("the scout was served beyond the quota"), v.Now)
-	case c.address == a:
-		c.pages++
-		if s.hasPassed(a, v.Now) {
-			s.leavePaces(decision.Because("in a test, one address fetched %d pages at a faster pace without a refusal", c.pages), v.Now)
-		}
-	case c.address != nil && v.Now.Sub(c.address.sent) < TTL/4, v.Now.Before(c.due):
-	case s.mayScout(a, v):
-		s.setScout(a, decision.Because("one address runs ahead, to test whether the limit still holds"))
-		c.since = v.Now
-		c.pages = 0
+// postpone ends any running test of the target's limit, and schedules the next test after a pause.
+func (s *scouts) postpone(why decision.Reason, now time.Time) {
+	s.stop(&s.limit, why)
+
+	c := &s.schedule
+	if c.limitSince.IsZero() {
+		c.limitSince = now
+	}
+	c.due = now.Add(max(c.pause(now), c.due.Sub(now)))
+}
+
+// confirmLimit records that the target has refused a test of a faster pace, and schedules the next test.
+func (s *scouts) confirmLimit(why decision.Reason, now time.Time) {
+	s.schedule.wasRefused = true
+	s.postpone(why, now)
+}
+
+// forgetLimit ends any running test of the target's limit, and resets the schedule of such tests.
+func (s *scouts) forgetLimit(why decision.Reason) {
+	s.stop(&s.limit, why)
+	s.schedule = scoutSchedule{}
+}
+
+func (s *scouts) setCheap(cheap bool) { s.schedule.refusalIsCheap = cheap }
+
+// addLateRefusal delays the next test of a limit for each further request that was in flight when a paced
+// address was refused. Where refusals arrive slowly, a test would cost several refusals too.
+func (s *scouts) addLateRefusal(a *address, now time.Time) {
+	if c := &s.schedule; a.block != nil && a.pace.safe > 0 && !c.limitSince.IsZero() {
+		c.due = minTime(c.due.Add(c.pause(now)), now.Add(maxScoutPauses*c.pause(now)))
 	}
 }
 
-// mayScout reports whether something holds an address back that is worth a test, and whether the address can afford a refusal.
-func (s *site) mayScout(a *address, v Attempt) bool {
-	switch interval := a.learner.interval(); {
-	case a.quota.Interval(0, v.Now) > interval, a.derived:
-		return !v.Now.Before(s.quotasTested)
-	case v.Session, v.Now.Before(s.scout.due.Add(pauseFactor * s.usualBlock)): // A refused scout costs a block.
-		return false
-	case interval == 0:
-		return s.concurrency.most > 0
-	default:
-		return a.gap < scale(interval, alike) && a.learner.isNarrow() && s.affordsRefusal(a, v.Now)
+// startChanceTest lets an address test at full speed whether refusals are random, and ends all other tests.
+func (s *scouts) startChanceTest(a *address, now time.Time) {
+	why := decision.Because("one address runs at full speed, to test whether that brings more refusals")
+	s.postpone(why, now)
+	s.stop(&s.afterBans, why)
+	s.start(&s.chance, a, why, now)
+}
+
+// advanceChanceTest counts a page of the address that tests for random refusals. It ends the test if that
+// address has been idle for a minute, because package blame may have forgotten the test.
+func (s *scouts) advanceChanceTest(a *address, now time.Time) {
+	switch c := &s.chance; {
+	case c.address == nil:
+	case now.Sub(c.address.lastSent) > fullSpeedScoutTimeout:
+		s.stop(c, decision.Because("its address is out of use"))
+	case a == c.address:
+		c.addPage()
 	}
 }
 
-// hasPassed reports whether the scout has had more pages than its pace would have allowed, even with the bursts of two windows.
-func (s *site) hasPassed(a *address, now time.Time) bool {
-	allowed := float64(pauseFactor * s.concurrency.most)
-	if interval := a.learner.interval(); interval > 0 {
-		allowed = ratio(now.Sub(s.scout.since), interval)
-	}
-	return allowed > 0 && !a.derived && float64(s.scout.pages) > allowed+2*float64(max(a.burst, 2))
+// anyAtFullSpeed reports whether some address is testing the target at full speed.
+func (s *scouts) anyAtFullSpeed() bool { return s.afterBans.address != nil || s.chance.address != nil }
+
+// hasJustStarted reports whether an address has begun a test at full speed with its latest page.
+func (s *scouts) hasJustStarted(a *address) bool {
+	return (a == s.afterBans.address && s.afterBans.pages == 0) || (a == s.chance.address && s.chance.pages == 1)
 }
 
-// leavePaces lets all addresses leave their pace behind. A site that serves the scout has raised its limit for all of them.
-func (s *site) leavePaces(why decision.Reason, now time.Time) {
-	s.setPace(s.fresh.hurried(), why)
-	s.concurrency.set(s.concurrency.next(), s.log, why)
-	for _, a := range s.addresses {
-		s.follow(a)
-		a.learner = a.learner.hurried()
-		a.mean = mean{} // The old limit says nothing about the next.
-		a.cycle = cycle{}
-	}
-	s.postponeScout(why, now)
+// expectsRefusal reports whether an address is running a test that a single refusal decides.
+func (s *scouts) expectsRefusal(a *address) bool {
+	return a == s.limit.address || a == s.afterBans.address
 }
 
-// scoutInterval returns the interval of the scout. It asks for one request beyond a quota that is not tested yet. It spends a stated
-// one immediately, unless its client would then have to wait, so that a penalty for that request falls into the present window.
-func (s *site) scoutInterval(a *address, v Attempt) time.Duration {
-	interval := max(a.learner.interval(), s.short.within(a.quota, v.Now))
+// maxConcurrent returns how many requests an address may have in flight, or 0 for any number. The result is
+// the learned limit, unless the address is running a test.
+func (s *scouts) maxConcurrent(a *address, learned int) int {
+	switch a {
+	case s.chance.address:
+		return 1 + s.chance.pages/pagesPerConcurrent
+	case s.afterBans.address:
+		return 1 + s.afterBans.pages/pagesPerConcurrent
+	case s.limit.address:
+		return raisedConcurrency(learned)
+	}
+	return learned
+}
+
+// interval returns the time between the requests of an address that is testing a faster pace. For any other
+// address, isScout is false. A test at full speed still obeys the address's quota.
+func (s *scouts) interval(a *address, v Attempt, q *quotas, addresses int) (_ time.Duration, isScout bool) {
+	switch a {
+	case s.afterBans.address, s.chance.address:
+		return a.quota.Interval(v.InFlight, v.Now), true
+	case s.limit.address:
+		return limitScoutInterval(a, v, q, addresses), true
+	}
+	return 0, false
+}
+
+// limitScoutInterval returns the time between the requests of the address that tests a limit. The address goes
+// four times as fast as its pace, or sends one request more than an untested quota allows.
+func limitScoutInterval(a *address, v Attempt, q *quotas, addresses int) time.Duration {
+	interval := max(a.pace.interval(), q.shortInterval(a, v.Now))
 	switch {
-	case a.derived:
+	case a.quotaInferred:
 		return a.quota.Interval(v.InFlight-1, v.Now)
-	case a.quota.Limit == 0, v.Now.Before(s.quotasTested):
-		return max(min(interval/pauseFactor, firstBackoff), a.quota.Interval(v.InFlight, v.Now))
-	case v.Session, len(s.addresses) == 1, a.quota.Left(v.Now) < v.InFlight:
+	case a.quota.Limit == 0, q.isEnforced(v.Now):
+		return max(min(interval/scoutSpeedup, maxScoutInterval), a.quota.Interval(v.InFlight, v.Now))
+	case v.Session, addresses == 1, a.quota.Left(v.Now) < v.InFlight:
 		return max(interval, a.quota.Interval(v.InFlight-1, v.Now))
 	}
+
+	// If other addresses can take over, the testing address spends its quota without spreading it. A penalty
+	// for the one extra request then falls into the current window.
 	return interval
 }

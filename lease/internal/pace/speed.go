@@ -1,78 +1,105 @@
 package pace
 
-import "time"
+import (
+	"time"
+
+	"github.com/proxyfleet/fleet/internal/decision"
+)
 
 const (
-	// An answer is slow if it takes slowFactor times the usual time, and at least slowBy more.
+	// A response is slow if it takes more than slowFactor times the usual time, and more than slowBy longer.
 	slowFactor, slowBy = 2, 200 * time.Millisecond
-	// The usual time moves by these factors with each answer. It settles where 3 of 10 answers are faster.
+	// The usual response time moves by the factor stepDown after a faster response, and by stepUp after a slower
+	// response. It thus converges on the 30th percentile.
 	stepDown, stepUp = 0.93, 1.0316
-	// A slow address lags for minLag, and twice as long each time that it is still slow.
+	// maxResponseTime caps a reported response time, so that an absurd value cannot overflow computed times.
+	maxResponseTime = 4 * time.Minute
+	// A slow address is offered last for minLag. The time doubles, up to maxLag, while the address stays slow.
 	minLag, maxLag = 30 * time.Second, 4 * time.Minute
-	// So many addresses, and a quarter of all, never lag: the load must not fall on the fastest few.
+	// At least fewestLeft addresses, and a quarter of all addresses, stay in normal use however slow they are,
+	// so that the load does not fall on the fastest few.
 	fewestLeft = 3
-	// So many pages in a row show a site that redirects every request.
+	// After allRedirected redirected pages in a row, the target is taken to redirect every request.
 	allRedirected = 16
 )
 
-// speeds compares the times of a target's answers.
+// speeds finds the addresses that get much slower responses from a target than other addresses do. Some sites
+// delay an address instead of refusing it, and some routes are slow.
 type speeds struct {
-	usual      time.Duration
-	lagging    int
-	redirected int // the latest pages in a row
+	usual time.Duration
+	// lagging counts the addresses that are offered last because their responses are slow.
+	lagging          int
+	redirectedInARow int
 }
 
-// speed is how fast a target answers one address.
+// speed records whether a target responds slowly to one address.
 type speed struct {
-	slow bool          // its last response was slow
-	lag  time.Duration // its last lag, if it has been slow since
+	lastWasSlow bool
+	// lag is for how long the address is offered last. It returns to 0 with the first fast response.
+	lag time.Duration
 }
 
-// judge records the time of an answer, and returns for how long the address lags. One slow answer may be due to its page. Some
-// sites slow down an address instead of refusing it, and some routes are slow.
-//
-// TestRotationPrefersFastProxies of package lease fails without this.
-func (t *speeds) judge(s *speed, took time.Duration, follows bool, addresses int) time.Duration {
+// judgeSpeed records a response time, and returns for how long the address should be offered last. It logs
+// when an address first turns out to be slow.
+func (t *target) judgeSpeed(a *address, took time.Duration, redirected bool) time.Duration {
+	before := a.speed.lag
+	lag := t.speeds.judge(&a.speed, took, redirected, t.addresses.len())
+
+	if before == 0 && lag > 0 {
+		why := decision.Because("an address took %v for a page, and others take %v", took, t.speeds.usual)
+		t.log.ChangeAddress(a.proxy, "in use", "used last", why)
+		t.log.ActOn(a.proxy, decision.UsedLast, why)
+	}
+	return lag
+}
+
+// judge records a response time, and returns for how long the address should be offered last. That takes two
+// slow responses in a row, because a single slow response may be due to its page.
+func (s *speeds) judge(own *speed, took time.Duration, redirected bool, addresses int) time.Duration {
 	if took <= 0 {
 		return 0
 	}
-	took = min(took, maxLag)
-	t.note(took, follows)
-	again := s.slow
-	s.slow = t.usual > 0 && took > max(slowFactor*t.usual, t.usual+slowBy)
+
+	took = min(took, maxResponseTime)
+	s.updateUsual(took, redirected)
+	again := own.lastWasSlow
+	own.lastWasSlow = s.usual > 0 && took > max(slowFactor*s.usual, s.usual+slowBy)
+
 	switch {
-	case !s.slow:
-		t.clear(s)
-	case s.lag > 0:
-		s.lag = min(2*s.lag, maxLag)
-	case again && addresses-t.lagging > max(fewestLeft, addresses/4):
-		s.lag = minLag
-		t.lagging++
+	case !own.lastWasSlow:
+		s.clear(own)
+	case own.lag > 0:
+		own.lag = min(2*own.lag, maxLag)
+	case again && addresses-s.lagging > max(fewestLeft, addresses/4):
+		own.lag = minLag
+		s.lagging++
 	}
-	return s.lag
+	return own.lag
 }
 
-func (t *speeds) clear(s *speed) {
-	if s.lag > 0 {
-		s.lag = 0
-		t.lagging--
+func (s *speeds) clear(own *speed) {
+	if own.lag > 0 {
+		own.lag = 0
+		s.lagging--
 	}
 }
 
-// note moves the usual time. A page behind a redirect does so only where all pages are: a block page there is quick, and would make all good addresses
-// lag. TestQuickBlockPagesKeepNoAddressOut of internal/tests/yield has both cases.
-func (t *speeds) note(took time.Duration, follows bool) {
-	t.redirected++
-	if !follows {
-		t.redirected = 0
+// updateUsual moves the usual response time towards a new sample. It skips redirected pages unless all pages are
+// redirected, because a redirect may lead to a quick block page, which would make good addresses look slow.
+// TestQuickBlockPagesKeepNoAddressOut in internal/tests/yield covers both cases.
+func (s *speeds) updateUsual(took time.Duration, redirected bool) {
+	s.redirectedInARow++
+	if !redirected {
+		s.redirectedInARow = 0
 	}
+
 	switch {
-	case follows && t.redirected < allRedirected:
-	case t.usual == 0:
-		t.usual = took
-	case took < t.usual:
-		t.usual = max(scale(t.usual, stepDown), took)
+	case redirected && s.redirectedInARow < allRedirected:
+	case s.usual == 0:
+		s.usual = took
+	case took < s.usual:
+		s.usual = max(scale(s.usual, stepDown), took)
 	default:
-		t.usual = min(scale(t.usual, stepUp)+1, took)
+		s.usual = min(scale(s.usual, stepUp)+1, took)
 	}
 }

@@ -209,8 +209,8 @@ func TestStateIsBoundedAndEnds(t *testing.T) {
 	for i := range 2 * maxAddresses {
 		table.Served(visit(i/10, i%100_000), time.Second, Stated{})
 	}
-	if table.Trim(now); table.addresses > maxAddresses || len(table.sites) > maxServing+1 || !table.Refuses("-1") {
-		t.Errorf("%d addresses and %d targets; the pace is kept: %v", table.addresses, len(table.sites), table.Refuses("-1"))
+	if table.Trim(now); table.addresses > maxAddresses || len(table.targets) > maxServing+1 || !table.Refuses("-1") {
+		t.Errorf("%d addresses and %d targets; the pace is kept: %v", table.addresses, len(table.targets), table.Refuses("-1"))
 	}
 	for i := range 10 { // the proxies change, and the target stays in use
 		now = now.Add(TTL / 2)
@@ -219,8 +219,8 @@ func TestStateIsBoundedAndEnds(t *testing.T) {
 	if table.addresses > 3 {
 		t.Errorf("%d addresses are left", table.addresses)
 	}
-	if table.Trim(now.Add(TTL)); table.addresses+len(table.sites)+len(saved) > 0 {
-		t.Errorf("%d addresses, %d targets and the saved paces %v are left", table.addresses, len(table.sites), saved)
+	if table.Trim(now.Add(TTL)); table.addresses+len(table.targets)+len(saved) > 0 {
+		t.Errorf("%d addresses, %d targets and the saved paces %v are left", table.addresses, len(table.targets), saved)
 	}
 }
 
@@ -236,7 +236,7 @@ func TestOddInputs(t *testing.T) {
 		}
 		pair := func() Pair { return Pair{Target: "shop", Proxy: fmt.Sprint(random.IntN(3))} }
 		for _, p := range []Pair{{Target: "shop"}, pair(), pair()} {
-			table.Restore(Saved{Pair: p, Interval: odd(), Edge: odd(), Horizon: odd(), Block: odd(), At: now})
+			table.Restore(Saved{Pair: p, Interval: odd(), RefusedInterval: odd(), RampDuration: odd(), Block: odd(), At: now})
 		}
 		configured, maxRest := oneOf(0, 0, 1, year), oneOf(1, time.Hour, year)
 		for step := range 300 {
@@ -252,15 +252,15 @@ func TestOddInputs(t *testing.T) {
 			default:
 				table.Served(v, odd(), Stated{Limit: random.IntN(3), Remaining: random.IntN(4) - 1, Reset: oneOf(0, 1, time.Minute)})
 			}
-			l, longest := table.Limits(v), scale(maxInterval, 1+mostCaution)+time.Second
+			l, longest := table.Limits(v), scale(maxInterval, 1+maxCaution)+time.Second
 			if l.Counted { // the window of a quota
 				longest = year
 			}
 			if backoff < 0 || backoff > maxRest || min(l.Interval, l.Spacing) < 0 || max(l.Interval, l.Spacing) > longest {
 				t.Fatalf("seed %d, step %d: a rest of %v and the limits %+v", seed, step, backoff, l)
 			}
-			if s := table.sites["shop"]; s.meanInterval() < 0 || s.usualBlock < 0 || math.IsNaN(s.rate) {
-				t.Fatalf("seed %d, step %d: a mean of %v, blocks of %v and the rate %v", seed, step, s.meanInterval(), s.usualBlock, s.rate)
+			if s := table.targets["shop"]; s.addresses.meanInterval() < 0 || s.profile.usualBlock < 0 || math.IsNaN(s.addresses.rate) {
+				t.Fatalf("seed %d, step %d: a mean of %v, blocks of %v and the rate %v", seed, step, s.addresses.meanInterval(), s.profile.usualBlock, s.addresses.rate)
 			}
 		}
 	}
@@ -272,7 +272,7 @@ func TestALargeFleetKeepsItsPaces(t *testing.T) {
 	var table Table
 	now := time.Unix(0, 0)
 	for target := range targets {
-		table.Restore(Saved{Pair: Pair{Target: fmt.Sprint(target)}, Interval: time.Minute, Edge: time.Second, Horizon: time.Hour, At: now})
+		table.Restore(Saved{Pair: Pair{Target: fmt.Sprint(target)}, Interval: time.Minute, RefusedInterval: time.Second, RampDuration: time.Hour, At: now})
 	}
 	for i := range targets * proxies {
 		table.Served(Attempt{Pair: Pair{Target: fmt.Sprint(i % targets), Proxy: fmt.Sprint(i / targets)}, Sent: now, Now: now, Proxies: proxies}, 0, Stated{})
@@ -297,7 +297,7 @@ func TestOrderOfReportsDoesNotChangeTheEstimate(t *testing.T) {
 			table.Served(visit(report), 0, Stated{})
 		}
 		table.Refused(visit(pages), Refusal{MaxBackoff: time.Hour})
-		return table.sites["shop"].addresses["a"].gap
+		return table.targets["shop"].addresses.ofProxy("a").gap
 	}
 	inOrder, swapped := estimate(func(i int) int { return i }), estimate(func(i int) int { return i ^ 1 })
 	if swapped > scale(inOrder, alike) {

@@ -1,0 +1,51 @@
+package pace
+
+import "time"
+
+const (
+	// A target is assumed to ban an address for banStrikes refusals within banMemory, as fail2ban does
+	// by default.
+	banStrikes, banMemory = 5, 10 * time.Minute
+	// maxCaution is the share by which an address's interval grows if one more refusal might ban it.
+	maxCaution = 0.2
+	// banLength is the length from which a series of refusals or a Retry-After counts as a ban.
+	banLength = 5 * time.Minute
+)
+
+// strike counts a refusal of an address towards a possible ban. After ten minutes without a refusal
+// the count starts again, because sites forget old refusals.
+func (a *address) strike(now time.Time) {
+	a.strikes++
+	if now.Sub(a.backoffEnd) > banMemory {
+		a.strikes = 1
+	}
+}
+
+// banMargin returns how far an address is from a ban for repeated refusals. The result falls from 1,
+// for no risk, to 0 if the next refusal might ban the address.
+func (t *target) banMargin(a *address, now time.Time) float64 {
+	if t.profile.doesNotBan || t.noise.isNoisy() || now.Sub(a.backoffEnd) > banMemory {
+		return 1
+	}
+	return float64(max(banStrikes-1-a.strikes, 0)) / (banStrikes - 1)
+}
+
+// affordsRefusal reports whether an address is far enough from a ban to risk one more refusal. No
+// address can risk one at a target that bans as soon as its limit is exceeded.
+func (t *target) affordsRefusal(a *address, now time.Time) bool {
+	return t.bans.kind != bansOnExcess && t.banMargin(a, now) > 0.5
+}
+
+// cautiousInterval returns the interval of an address, lengthened by up to 20% as it nears a ban.
+func (t *target) cautiousInterval(a *address, now time.Time) time.Duration {
+	caution := 1 - t.banMargin(a, now)
+	return scale(a.interval(), 1+caution*caution*maxCaution)
+}
+
+// showsNoBans reports whether an address that is served again shows that the target does not ban. It
+// does if the address is back within five minutes despite five refusals or a temporary block, or if
+// a Retry-After asked for only a few seconds. length is 0 if the refusals lasted under 5 seconds.
+func (t *target) showsNoBans(a *address, length time.Duration) bool {
+	penalty := a.block.confirmed && length > 0 && t.profile.usualBlock > 0
+	return (a.strikes >= banStrikes || penalty) && length < banLength || a.block.hasRetryAfter && length == 0
+}
