@@ -87,3 +87,15 @@ func TestAnOutageIsNotWaitedOutLikeALongBlock(t *testing.T) {
 		t.Errorf("the pages in the 20 seconds after the outage are %v", c.pages)
 	}
 }
+
+func TestALongBlockIsAQuotaOnlyAfterAsManyPagesAsTheFirst(t *testing.T) {
+	for pages, want := range map[int]bool{10: true, 20: false} {
+		s := newScript(1)
+		s.rounds(10, time.Second, 0)
+		s.wait(s.refuse(0, Refusal{}))
+		s.rounds(pages, time.Second, 0)
+		s.rounds(1, s.refuse(0, Refusal{RetryAfter: 4 * time.Minute}), 0)
+
+		equal(t, fmt.Sprintf("%d pages are spread over the block", pages), s.interval(0) > 10*time.Second, want)
+	}
+}

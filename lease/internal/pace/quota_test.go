@@ -48,3 +48,44 @@ func TestALateRefusalDoesNotShortenTheSecondQuota(t *testing.T) {
 		t.Errorf("requests are %v apart, with 10 in at least 8 seconds", got)
 	}
 }
+
+// spendQuota serves an address the ten pages of a stated quota.
+func (s *script) spendQuota(proxy int) {
+	for left := 9; left >= 0; left-- {
+		s.Served(s.attempt(proxy), 0, Stated{Limit: 10, Remaining: left, Reset: time.Minute})
+	}
+}
+
+func TestAQuotaIsIgnoredOnceTheScoutIsServedBeyondIt(t *testing.T) {
+	s, spent := newScript(1), Stated{Limit: 10, Reset: time.Minute}
+	s.spendQuota(0)
+	equal(t, "dropped within the quota", s.DroppedQuotas("shop", s.now), false)
+
+	s.Served(s.attempt(0), 0, spent)
+	equal(t, "dropped beyond the quota", s.DroppedQuotas("shop", s.now), true)
+	equal(t, "a spent quota is believed", s.Spent(s.attempt(0), spent), false)
+	equal(t, "a distant reset is believed", s.Spent(s.attempt(0), Stated{Limit: 10, Reset: time.Hour}), true)
+}
+
+func TestAnEnforcedQuotaIsNotExceededAgain(t *testing.T) {
+	s := newScript(2)
+	s.spendQuota(0)
+	s.refuse(0, Refusal{})
+	s.wait(time.Minute)
+
+	s.spendQuota(1)
+	equal(t, "wait after the last page", s.interval(1), time.Minute)
+}
+
+func TestTheSecondHalfOfAQuotaIsSpreadUnlessRequestsCannotWait(t *testing.T) {
+	s := newScript(2)
+	s.Spent(s.attempt(1), Stated{Limit: 100, Reset: time.Minute})
+	s.Served(s.attempt(0), 0, Stated{Limit: 100, Remaining: 51, Reset: 50 * time.Second})
+	equal(t, "interval in the first half", s.interval(0), 0)
+
+	s.Served(s.attempt(0), 0, Stated{Limit: 100, Remaining: 49, Reset: 50 * time.Second})
+	about(t, "interval in the second half", s.interval(0), 900*ms)
+
+	s.Hurry("shop", s.now)
+	equal(t, "interval in a hurry", s.interval(0), 0)
+}
