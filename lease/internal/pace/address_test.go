@@ -34,12 +34,12 @@ func (s *steady) refusedAt(gap time.Duration, r Refusal) time.Duration {
 	return s.Summaries(s.now)[0].RefusedAt
 }
 
-func TestARefusalThatOvertakesPagesTeachesTheSameInterval(t *testing.T) {
+func TestARefusalThatOvertakesPagesGivesTheSameInterval(t *testing.T) {
 	const interval = 400 * time.Millisecond
 	for name, test := range map[string]struct {
 		first     time.Duration   // the gap that a refusal would have had, if it had overtaken nothing
 		overtaken []time.Duration // times after the last page
-		refused   time.Duration   // likewise
+		refused   time.Duration   // the time of the refused request, after the last page
 	}{
 		"pages":                   {interval, []time.Duration{2 * interval, interval, 3 * interval}, 4 * interval},
 		"leases without a report": {interval, []time.Duration{-time.Minute, -time.Second}, interval},
@@ -64,7 +64,7 @@ func TestRetryAfterCountsFromTheLastGap(t *testing.T) {
 	}
 }
 
-func TestAWaitBeforeARefusalTeachesNoSlowerPace(t *testing.T) {
+func TestAWaitBeforeARefusalCausesNoSlowerPace(t *testing.T) {
 	const interval = 400 * time.Millisecond
 	if got := newSteady(interval).refusedAt(4*interval, Refusal{}); got > interval || got < interval*3/4 {
 		t.Errorf("the target seems to have refused an interval of %v, after pages at %v", got, interval)

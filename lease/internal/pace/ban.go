@@ -12,7 +12,8 @@ const (
 	// Once refused addresses were served again returnsOfALimit times, with no ban in between, the
 	// target is taken to have an ordinary rate limit.
 	returnsOfALimit = 3
-	// Addresses regain speed banRampDelay times more slowly at a target that bans for exceeding its limit.
+	// Addresses regain speed banRampDelay times more slowly at a target that bans for exceeding its
+	// limit.
 	banRampDelay = 9
 )
 
@@ -21,13 +22,14 @@ type blockKind int
 
 const (
 	unknownBlocks blockKind = iota
-	// temporaryBlocks means that a refused address is served again after a backoff, as with most limits.
+	// temporaryBlocks means that a refused address is served again after a backoff, as with most
+	// limits.
 	temporaryBlocks
 	// singleBans means that the target bans one address after another at any pace, so that slowing the
 	// other addresses would not help.
 	singleBans
-	// bansOnExcess means that the target bans each address that exceeds its limit, so that the remaining
-	// addresses must stay slow.
+	// bansOnExcess means that the target bans each address that exceeds its limit, so that the
+	// remaining addresses must stay slow.
 	bansOnExcess
 )
 
@@ -51,8 +53,8 @@ type bans struct {
 	restored bool
 }
 
-// wave is a group of addresses that began to be refused at about the same time. A rate limit hits evenly
-// used addresses in one wave, whereas bans for other reasons tend to come one by one.
+// wave is a group of addresses that began to be refused at about the same time. A rate limit hits
+// evenly used addresses in one wave, whereas bans for other reasons tend to come one by one.
 type wave struct {
 	size int
 	// pages is how many pages the target had served when the latest address of the wave was refused.
@@ -101,8 +103,8 @@ func (t *target) joinWave(a *address) {
 	}
 }
 
-// forgetLiftedLimit discards the evidence of a rate limit if the crawl is back at full speed. Sites lift
-// their limits, and a later refusal may have another cause.
+// forgetLiftedLimit discards the evidence of a rate limit if the crawl is back at full speed. Sites
+// lift their limits, and a later refusal may have another cause.
 func (t *target) forgetLiftedLimit() {
 	if t.addresses.defaultPace.interval() != 0 || t.concurrency.most != 0 {
 		return
@@ -151,8 +153,9 @@ func (t *target) concludeSingleBans(why decision.Reason, now time.Time) {
 	t.undoSlowdowns(decision.Because("the refused addresses seem banned, but not for their speed").For("for the remaining addresses"), now)
 }
 
-// judgeEndedBlock takes a refused address that is served again as evidence of an ordinary rate limit. One
-// address that seemed banned is enough. Brief refusals may be random, so it takes three of them.
+// judgeEndedBlock takes a refused address that is served again as evidence of an ordinary rate
+// limit. One address that seemed banned is enough. Brief refusals may be random, so it takes three
+// of them.
 func (t *target) judgeEndedBlock(a *address) {
 	b, ended := &t.bans, a.block
 	seemedBanned := ended.wave == nil

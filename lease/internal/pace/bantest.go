@@ -8,22 +8,25 @@ import (
 )
 
 const (
-	// If the address that tests full speed after bans is refused too, the test is repeated after a pause.
-	// The pause starts at firstBanPause, and grows by the factor banPauseGrowth up to maxBanPause.
+	// If the address that tests full speed after bans is refused too, the test is repeated after a
+	// pause. The pause starts at firstBanPause, and grows by the factor banPauseGrowth up to
+	// maxBanPause.
 	firstBanPause, banPauseGrowth, maxBanPause = 2 * time.Minute, 4, time.Hour
 	// A repeated test of full speed waits for banQuietTime after the latest ban. While bans go on, they
 	// might hit the testing address by coincidence.
 	banQuietTime = time.Minute
-	// Full speed is tested again early if the slowdown does not stop the bans: after bansPerScout further
-	// bans, or after one ban at more than ineffectiveBanSlowdown times the interval of the first bans.
+	// Full speed is tested again early if the slowdown does not stop the bans: after bansPerScout
+	// further bans, or after one ban at more than ineffectiveBanSlowdown times the interval of the
+	// first bans.
 	bansPerScout, ineffectiveBanSlowdown = 5, 3
-	// Each further ban lengthens the interval by at least the factor banSlowdown, because every step that
-	// is too small costs more addresses.
+	// Each further ban lengthens the interval by at least the factor banSlowdown, because every step
+	// that is too small costs more addresses.
 	banSlowdown = 2
 	// banTestMargin is how many pages beyond any plausible limit an address must fetch at full speed to
 	// show that the pace has not caused the bans.
 	banTestMargin = 10
-	// banTestMemory is how long a passed test at full speed rules out the pace as the cause of new bans.
+	// banTestMemory is how long a passed test at full speed rules out the pace as the cause of new
+	// bans.
 	banTestMemory = 10 * time.Minute
 )
 
@@ -50,12 +53,14 @@ type banTest struct {
 	pause       time.Duration
 	bansInPause int
 
-	// safePerMinute is the rate of pages that a test has shown to be safe. It is trusted until safeUntil.
+	// safePerMinute is the rate of pages that a test has shown to be safe. It is trusted until
+	// safeUntil.
 	safePerMinute int
 	safeUntil     time.Time
 }
 
-// pagesInLastMinute estimates how many pages an address fetched in the minute before its latest request.
+// pagesInLastMinute estimates how many pages an address fetched in the minute before its latest
+// request.
 func (a *address) pagesInLastMinute() int {
 	return min(a.sinceBlock.pages, int(time.Minute/max(a.gap, time.Millisecond)))
 }
@@ -90,8 +95,8 @@ func (b *banTest) beginBlock(a *address, now time.Time) {
 	a.block.inBanTest = true
 }
 
-// reviewPause reschedules the next test of full speed when another address is refused after a failed test.
-// The test is due immediately if the slowdown evidently does not stop the bans.
+// reviewPause reschedules the next test of full speed when another address is refused after a failed
+// test. The test is due immediately if the slowdown evidently does not stop the bans.
 // TestBansOneByOneInALongList and TestSlowdownDoesNotProlongBans in internal/tests/yield cover this.
 func (b *banTest) reviewPause(a *address, now time.Time) {
 	b.bansInPause++
@@ -119,8 +124,8 @@ func (b *banTest) includes(of *block) bool {
 	return of.inBanTest && !b.began.IsZero() && !of.began.Before(b.began)
 }
 
-// addRefusal schedules a test of full speed once refusals look like bans: they have gone on for 12 seconds,
-// or one has a Retry-After of five minutes or more and states no quota.
+// addRefusal schedules a test of full speed once refusals look like bans: they have gone on for 12
+// seconds, or one has a Retry-After of five minutes or more and states no quota.
 func (b *banTest) addRefusal(of *block, r Refusal, now time.Time) {
 	b.lasted = b.lasted || (b.includes(of) && of.othersServed && now.Sub(of.began) >= lastingBlock)
 
@@ -130,14 +135,15 @@ func (b *banTest) addRefusal(of *block, r Refusal, now time.Time) {
 	}
 }
 
-// hasPassed reports whether the address at full speed has fetched clearly more pages per minute than any
-// banned address did. It allows for one extra minute, because the test may span two windows of a limit.
+// hasPassed reports whether the address at full speed has fetched clearly more pages per minute than
+// any banned address did. It allows for one extra minute, because the test may span two windows of a
+// limit.
 func (b *banTest) hasPassed(s scout, now time.Time) bool {
 	return float64(s.pages) > (s.minutes(now)+1)*float64(b.mostPerMinute)+banTestMargin
 }
 
-// fail schedules another test of full speed after the testing address was refused. One failure proves no
-// rate limit, because some sites ban each address after a number of pages, at any pace.
+// fail schedules another test of full speed after the testing address was refused. One failure
+// proves no rate limit, because some sites ban each address after a number of pages, at any pace.
 func (b *banTest) fail(now time.Time) {
 	b.failed = true
 	b.bansInPause = 0
@@ -182,10 +188,10 @@ func (t *target) failBanTest(now time.Time) {
 	t.bans.test.fail(now)
 }
 
-// needsBanTest reports whether the refusals may be bans, so that a test at full speed is worth its risk.
-// If all refused addresses have come back, the test would probably just cause another block. It still
-// runs at a target that answers 429, where a refusal costs little and keeps the pace from rising too fast.
-// TestFirstPagesWaitForTheirLimit in internal/tests/yield covers that case.
+// needsBanTest reports whether the refusals may be bans, so that a test at full speed is worth its
+// risk. If all refused addresses have come back, the test would probably just cause another block.
+// It still runs at a target that answers 429, where a refusal costs little and keeps the pace from
+// rising too fast. TestFirstPagesWaitForTheirLimit in internal/tests/yield covers that case.
 func (t *target) needsBanTest() bool {
 	return t.bans.kind != temporaryBlocks && !t.bans.restored && (!t.bans.allReturned || !t.refusalKinds[TooMany].IsZero())
 }

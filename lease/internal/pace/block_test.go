@@ -7,8 +7,9 @@ import (
 	"time"
 )
 
-// One page and a long block look like a tiny quota, but not beside an address that is served all the time.
-func TestAStarvedAddressTeachesNoQuota(t *testing.T) {
+// One page followed by a long block looks like a tiny quota. It must not slow another address that
+// is served all the time.
+func TestAStarvedAddressImpliesNoQuota(t *testing.T) {
 	c, limit := newCrawl(1), buckets(2*time.Second)
 	c.run(time.Second, limit) // a burst of one page
 	c.run(time.Second, func(int, time.Time) bool { return false })
@@ -31,8 +32,9 @@ func TestAStarvedAddressTeachesNoQuota(t *testing.T) {
 	}
 }
 
-// An address that has a page of its quota left divides the block of all into two outages. Its wait in the first is no pace.
-func TestALatePageBetweenTwoOutagesTeachesNoSlowPace(t *testing.T) {
+// If one address has a page of its quota left, that page splits a block of all addresses into two
+// outages. The address's wait during the first outage must not be taken for its pace.
+func TestALatePageBetweenTwoOutagesCausesNoSlowPace(t *testing.T) {
 	table, began := new(Table), time.Unix(0, 0)
 	visit := func(address int, second float64) Attempt {
 		now := began.Add(scale(time.Second, second))
@@ -59,7 +61,8 @@ func TestALatePageBetweenTwoOutagesTeachesNoSlowPace(t *testing.T) {
 	}
 }
 
-// The requests that look for the end of a block must not make an address cautious, as if one more refusal could ban it.
+// The requests that look for the end of a block must not make an address cautious, as if one more
+// refusal could ban it.
 func TestAnAddressSpeedsUpAfterABlockThatHasEnded(t *testing.T) {
 	c := newCrawl(2)
 	c.confirms = true

@@ -6,8 +6,9 @@ import (
 	"github.com/proxyfleet/fleet/internal/decision"
 )
 
-// Scout lets an address run at full speed, so that package blame can test whether the target refuses at
-// random. It starts no test, and returns false, if the address is backing off or the target bans for speed.
+// Scout lets an address run at full speed, so that package blame can test whether the target refuses
+// at random. It starts no test, and returns false, if the address is backing off or the target bans
+// for speed.
 func (tb *Table) Scout(v Attempt) (started bool) {
 	t := tb.touch(v.Target, v.Now)
 	defer tb.countAddresses(t, t.addresses.len())
@@ -23,8 +24,8 @@ func (tb *Table) Scout(v Attempt) (started bool) {
 	return true
 }
 
-// SetChance records whether a target refuses at random, and ends the test of that question. If the target
-// does, all slowdowns are undone, and all backoffs end unless a Retry-After has set them.
+// SetChance records whether a target refuses at random, and ends the test of that question. If the
+// target does, all slowdowns are undone, and all backoffs end unless a Retry-After has set them.
 func (tb *Table) SetChance(name string, byChance bool, now time.Time) {
 	t := tb.targets[name]
 	if t == nil {
@@ -60,8 +61,9 @@ func (tb *Table) IsChance(name string) bool {
 	return t != nil && t.refusesByChance
 }
 
-// isBadAddressAmidChance reports whether a refusal concerns only its own address, at a target that refuses
-// at random. Clients confirm a refusal there only if its address fares much worse than the others.
+// isBadAddressAmidChance reports whether a refusal concerns only its own address, at a target that
+// refuses at random. Clients confirm a refusal there only if its address fares much worse than the
+// others.
 func (t *target) isBadAddressAmidChance(r Refusal) bool {
 	return t.refusesByChance && r.Confirmed && r.RetryAfter == 0 && r.Kind != Silent
 }
@@ -74,7 +76,8 @@ func (a *address) forgetRefusals() {
 	a.forgetPages()
 }
 
-// forgetRefusals resets the verdicts on a target, so that a later limit is learned as if it were the first.
+// forgetRefusals resets the verdicts on a target, so that a later limit is learned as if it were the
+// first.
 func (t *target) forgetRefusals() {
 	t.bans = bans{}
 	t.outages.forget()

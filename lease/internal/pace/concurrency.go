@@ -8,8 +8,8 @@ import (
 	"github.com/proxyfleet/fleet/internal/decision"
 )
 
-// A first refusal suggests a concurrency limit only if it comes early: after at most earlyPagesPerRequest
-// pages for each request that the address had in flight.
+// A first refusal suggests a concurrency limit only if it comes early: after at most
+// earlyPagesPerRequest pages for each request that the address had in flight.
 const earlyPagesPerRequest = 4
 
 // concurrency learns a limit on the requests that one address may have in flight, such as nginx's
@@ -24,8 +24,8 @@ type concurrency struct {
 	since time.Time
 }
 
-// beginBlock sets a concurrency limit if the target's first refusal came early, while requests overlapped.
-// It removes the limit if a request is refused although the limit was already in force.
+// beginBlock sets a concurrency limit if the target's first refusal came early, while requests
+// overlapped. It removes the limit if a request is refused although the limit was already in force.
 func (c *concurrency) beginBlock(a *address, v Attempt, r Refusal, firstSlowdown bool) {
 	switch p := a.sinceBlock; {
 	case c.since.IsZero() && firstSlowdown && r.Confirmed && p.pagesBefore(v.Sent) <= earlyPagesPerRequest*(v.Concurrent+1):

@@ -6,44 +6,50 @@ import (
 )
 
 const (
-	// smallSlowdown is the factor by which an interval grows when a moderate step is likely to be enough.
+	// smallSlowdown is the factor by which an interval grows when a moderate step is likely to be
+	// enough.
 	smallSlowdown = 1.3
-	// maxMeanSlowdown bounds the factor by which the long-term mean interval of an address can slow it down.
+	// maxMeanSlowdown bounds the factor by which the long-term mean interval of an address can slow
+	// it down.
 	maxMeanSlowdown = smallSlowdown * smallSlowdown
 	// assumedBurst is how many pages in a row a target is assumed to allow if nothing better is known.
 	assumedBurst = 10
-	// The first slowdown of an address adds up to maxFirstStepFactor times the refused interval. It adds no
-	// more than maxFirstStep, or 30% of the refused interval if that is more.
+	// The first slowdown of an address adds up to maxFirstStepFactor times the refused interval. It
+	// adds no more than maxFirstStep, or 30% of the refused interval if that is more.
 	maxFirstStepFactor, maxFirstStep = 3, 2 * time.Second
-	// The first estimate of a pace assumes that the target will serve again after the Retry-After, but no
-	// sooner than minAssumedWait and no later than maxAssumedWait.
+	// The first estimate of a pace assumes that the target will serve again after the Retry-After,
+	// but no sooner than minAssumedWait and no later than maxAssumedWait.
 	minAssumedWait, maxAssumedWait = time.Second, 2 * time.Second
-	// An address that fetches more than sustainedBursts bursts of pages without a refusal has a pace that the
-	// target accepts in the long run.
+	// An address that fetches more than sustainedBursts bursts of pages without a refusal has a pace
+	// that the target accepts in the long run.
 	sustainedBursts = 4
 	// provingPages is how many pages in a row show that the target accepts the pace of an address.
 	provingPages = 4
 	// alikePages is the ratio within which two numbers of pages count as about the same.
 	alikePages = 1.3
-	// The remembered length of a target's blocks is the measured length divided by blockShrinkFactor. An
-	// estimate that is too long thus shrinks, until a request finds the block still in force.
+	// The remembered length of a target's blocks is the measured length divided by
+	// blockShrinkFactor. An estimate that is too long thus shrinks, until a request finds the block
+	// still in force.
 	blockShrinkFactor = 1.1
-	// Exceeding a quota again is expected to block an address for the last block divided by quotaCostDivisor.
+	// Exceeding a quota again is expected to block an address for the last block divided by
+	// quotaCostDivisor.
 	quotaCostDivisor = 3
 )
 
 // limitProfile describes how the rate limiter of a target behaves. Its methods estimate which pace the
 // limiter accepts.
 type limitProfile struct {
-	// doesNotBan is true once the target has shown that it does not ban an address for repeated refusals.
+	// doesNotBan is true once the target has shown that it does not ban an address for repeated
+	// refusals.
 	doesNotBan bool
-	// countsTogether is true if the target seems to apply one limit to the sum of all addresses' requests.
+	// countsTogether is true if the target seems to apply one limit to the sum of all addresses'
+	// requests.
 	countsTogether bool
-	// usualBlock is for how long the target refuses an address that has exceeded its limit. It is 0 until a
-	// block of 5 seconds or more has been seen.
+	// usualBlock is for how long the target refuses an address that has exceeded its limit. It is 0
+	// until a block of 5 seconds or more has been seen.
 	usualBlock time.Duration
-	// sustainedInterval is the latest mean interval at which an address has fetched many pages without a
-	// refusal, and sustainedAt is when it was measured.
+	// sustainedInterval is the latest mean interval at which an address has fetched many pages
+	// without a refusal, and sustainedAt is when it was measured.
 	sustainedInterval time.Duration
 	sustainedAt       time.Time
 }
@@ -59,7 +65,8 @@ func (p *limitProfile) estimate(a *address, v Attempt, r Refusal) ramp {
 		return p.firstEstimate(a, v, r)
 	}
 
-	// Requests that were much further apart than the pace requires only show that the crawl has stalled.
+	// Requests that were much further apart than the pace requires only show that the crawl has
+	// stalled.
 	gap := max(min(a.gap, scale(max(interval, a.pace.refused), alike)), v.Configured)
 	near := scale(gap, smallSlowdown)
 	least, most := a.mean.accepted(pages)
@@ -73,7 +80,8 @@ func (p *limitProfile) estimate(a *address, v Attempt, r Refusal) ramp {
 		safe = p.boundByHistory(a, safe, gap)
 	}
 	if r.RetryAfter > 0 {
-		// The time since the previous request plus the Retry-After is an interval that the target accepts.
+		// The time since the previous request plus the Retry-After is an interval that the target
+		// accepts.
 		safe = min(safe, min(a.gap, cmp.Or(a.lastGap, a.gap))+r.RetryAfter)
 	}
 	if r.isCheap() && exceeds(a.sinceBlock.pages, a.likelyBurst()) {
@@ -83,8 +91,9 @@ func (p *limitProfile) estimate(a *address, v Attempt, r Refusal) ramp {
 	return a.pace.slowed(max(safe, scale(interval, minSlowdown)), refused, p.usualBlock)
 }
 
-// boundByHistory corrects an estimated safe interval with all pages since the address's previous refusal.
-// The latest pages alone can mislead, because a token bucket tolerates too fast a pace until it is empty.
+// boundByHistory corrects an estimated safe interval with all pages since the address's previous
+// refusal. The latest pages alone can mislead, because a token bucket tolerates too fast a pace
+// until it is empty.
 func (p *limitProfile) boundByHistory(a *address, safe, refusedGap time.Duration) time.Duration {
 	switch s := a.sinceBlock; {
 	case !p.doesNotBan && (s.afterShortBlock || s.pages > sustainedBursts*a.burst):
@@ -92,8 +101,8 @@ func (p *limitProfile) boundByHistory(a *address, safe, refusedGap time.Duration
 		whole := scale(a.lastSent.Sub(s.began), 1/float64(max(s.pages, 1))/meanJitter)
 		return max(safe, min(whole, scale(refusedGap, maxMeanSlowdown)))
 	case p.doesNotBan && s.afterShortBlock && s.pages >= provingPages:
-		// The target accepted the previous safe interval even with an empty token bucket, so the address
-		// need not go slower than that.
+		// The target accepted the previous safe interval even with an empty token bucket, so the
+		// address need not go slower than that.
 		return min(safe, max(a.pace.safe, scale(refusedGap, minSlowdown)))
 	}
 	return safe
@@ -103,15 +112,15 @@ func (p *limitProfile) boundByHistory(a *address, safe, refusedGap time.Duration
 // costs hardly any time.
 func (r Refusal) isCheap() bool { return r.RetryAfter > 0 && r.RetryAfter <= time.Second }
 
-// accepted returns the bounds of the interval at which the target's token bucket refills, or zeros if they
-// are unknown. pages is the number of pages since the previous refusal.
+// accepted returns the bounds of the interval at which the target's token bucket refills, or zeros
+// if they are unknown. pages is the number of pages since the previous refusal.
 func (m mean) accepted(pages float64) (least, most time.Duration) {
 	if m.weight <= 1 {
 		return 0, 0
 	}
 
-	// A token bucket is empty at each refusal, so the pages between two refusals equal the tokens that were
-	// added, give or take one.
+	// A token bucket is empty at each refusal, so the pages between two refusals equal the tokens
+	// that were added, give or take one.
 	interval, uncertainty := scale(m.length, 1/m.weight), 1/(m.weight+1)
 	if meanIsRecent := pages > 2*m.weight; meanIsRecent {
 		interval, uncertainty = scale(m.length, uncertainty), 1/(pages+1)
@@ -119,8 +128,8 @@ func (m mean) accepted(pages float64) (least, most time.Duration) {
 	return scale(interval, 1-uncertainty), scale(interval, 1+uncertainty)
 }
 
-// firstEstimate returns the pace for an address that was refused at full speed. Most limiters allow a burst
-// at first, so the fewer pages the address has had, the more it slows down.
+// firstEstimate returns the pace for an address that was refused at full speed. Most limiters allow
+// a burst at first, so the fewer pages the address has had, the more it slows down.
 func (p *limitProfile) firstEstimate(a *address, v Attempt, r Refusal) ramp {
 	s, wait := a.sinceBlock, min(max(r.RetryAfter, minAssumedWait), maxAssumedWait)
 	refused, whole, pages := a.gap, wait, float64(max(s.pages, 1))
@@ -129,11 +138,13 @@ func (p *limitProfile) firstEstimate(a *address, v Attempt, r Refusal) ramp {
 	}
 	refused = max(refused, v.Configured)
 
-	// An address that sends few requests needs only a small slowdown, because an error costs it few refusals.
+	// An address that sends few requests needs only a small slowdown, because an error costs it few
+	// refusals.
 	smallStep := scale(refused, smallSlowdown-1)
 	step := min(scale(refused, min(2*assumedBurst/pages, maxFirstStepFactor)), max(maxFirstStep, smallStep))
 	if !r.Confirmed || r.isCheap() {
-		// A refusal that may be random, or that costs at most a second, does not justify a large slowdown.
+		// A refusal that may be random, or that costs at most a second, does not justify a large
+		// slowdown.
 		step = min(step, smallStep)
 	}
 	safe := max(whole, refused+step, scale(refused, minSlowdown))
@@ -148,9 +159,10 @@ func (p *limitProfile) firstEstimate(a *address, v Attempt, r Refusal) ramp {
 
 // estimateAfterLongBlock returns the pace for an address that was refused for 5 seconds or more.
 //
-// If the address got about as many pages as before its first refusal, the target seems to have a quota, and
-// the pace spreads those pages over the whole window. Otherwise the block was only a penalty. contradicted
-// is true if the target has lately served some address faster than such a quota would allow.
+// If the address got about as many pages as before its first refusal, the target seems to have a
+// quota, and the pace spreads those pages over the whole window. Otherwise the block was only a
+// penalty. contradicted is true if the target has lately served some address faster than such a
+// quota would allow.
 func (p *limitProfile) estimateAfterLongBlock(a *address, blocked time.Duration) (_ ramp, contradicted bool) {
 	s, safe, refused, cost := a.sinceBlock, a.block.nextPace.safe, a.block.nextPace.refused, blocked
 	if s.pages > 0 && (a.burst == 0 || isAlike(s.pages, a.burst)) {
@@ -158,8 +170,8 @@ func (p *limitProfile) estimateAfterLongBlock(a *address, blocked time.Duration)
 		spread := max(safe, scale(window, 1/float64(s.pages)/meanJitter))
 		contradicted = p.sustainedAt.After(s.began.Add(-window)) && spread > scale(p.sustainedInterval, alike)
 
-		// An address that got hardly a page slows down even if other addresses are served faster, because a
-		// limit on all addresses together may leave it that little.
+		// An address that got hardly a page slows down even if other addresses are served faster,
+		// because a limit on all addresses together may leave it that little.
 		if !contradicted || s.pages < provingPages {
 			safe = spread
 			if a.burst > 0 {
@@ -171,8 +183,8 @@ func (p *limitProfile) estimateAfterLongBlock(a *address, blocked time.Duration)
 	return a.pace.slowed(safe, refused, cost).outlasting(a.likelyBurst()), contradicted
 }
 
-// refusedByQuota returns the longest interval that a quota is expected to refuse. A quota runs out at any
-// interval clearly below its mean interval, however much faster the refused requests were.
+// refusedByQuota returns the longest interval that a quota is expected to refuse. A quota runs out
+// at any interval clearly below its mean interval, however much faster the refused requests were.
 func refusedByQuota(refused, meanInterval time.Duration) time.Duration {
 	return max(refused, scale(meanInterval, 1/alike))
 }
@@ -181,8 +193,9 @@ func refusedByQuota(refused, meanInterval time.Duration) time.Duration {
 // only for the rest of the quota's window, and at a slower pace less of the window is left.
 func quotaCost(block time.Duration) time.Duration { return block / quotaCostDivisor }
 
-// noteSustained remembers the mean interval of an address that has fetched many pages without a refusal.
-// That keeps the few pages of another, starved address from being mistaken for the target's quota.
+// noteSustained remembers the mean interval of an address that has fetched many pages without a
+// refusal. That keeps the few pages of another, starved address from being mistaken for the target's
+// quota.
 func (p *limitProfile) noteSustained(a *address, defaultBurst int) {
 	if s := a.sinceBlock; s.pages > sustainedBursts*max(cmp.Or(a.burst, defaultBurst), 2) {
 		p.sustainedInterval = a.lastSent.Sub(s.began) / time.Duration(s.pages)
@@ -190,8 +203,9 @@ func (p *limitProfile) noteSustained(a *address, defaultBurst int) {
 	}
 }
 
-// blockLeft returns how much longer an address is expected to be refused, since a site tends to block for
-// the same time again. It returns 0 at the first refusal in a row, and for an address without any page.
+// blockLeft returns how much longer an address is expected to be refused, since a site tends to
+// block for the same time again. It returns 0 at the first refusal in a row, and for an address
+// without any page.
 func (p *limitProfile) blockLeft(a *address, now time.Time) time.Duration {
 	if !a.served || a.block.lastRefusal.IsZero() {
 		return 0

@@ -27,7 +27,8 @@ type Limits struct {
 	// Scout is true if the client should report a refusal without confirming it through other proxies,
 	// because the proxy is testing a faster pace or the limit is known from before a restart.
 	Scout bool
-	// SpentUntil is when the stated quota of the proxy resets, if that quota is spent. Otherwise it is zero.
+	// SpentUntil is when the stated quota of the proxy resets, if that quota is spent. Otherwise it
+	// is zero.
 	SpentUntil time.Time
 }
 

@@ -10,14 +10,15 @@ const (
 	// A failed test of a faster pace gets its address blocked. Each test therefore waits for an extra
 	// scoutBlockDelay times the usual length of the target's blocks.
 	scoutBlockDelay = 4
-	// A test of a higher concurrency needs concurrencyTestRounds pages for each request that the current
-	// limit allows in flight, in addition to two bursts.
+	// A test of a higher concurrency needs concurrencyTestRounds pages for each request that the
+	// current limit allows in flight, in addition to two bursts.
 	concurrencyTestRounds = 4
 )
 
-// advanceLimitTest counts a page of the address that tests a faster pace, and speeds up all addresses if the
-// test has passed. If a test is due, the address that has fetched the page starts it. Sites raise or lift
-// their limits without notice, and a test finds that out at the cost of one refusal.
+// advanceLimitTest counts a page of the address that tests a faster pace, and speeds up all
+// addresses if the test has passed. If a test is due, the address that has fetched the page starts
+// it. Sites raise or lift their limits without notice, and a test finds that out at the cost of one
+// refusal.
 func (t *target) advanceLimitTest(a *address, v Attempt) {
 	switch s := &t.scouts.limit; {
 	case a == s.address && a.quota.Left(v.Now) < 0:
@@ -34,8 +35,8 @@ func (t *target) advanceLimitTest(a *address, v Attempt) {
 	}
 }
 
-// mayTestLimit reports whether an address should try to go faster. A quota, a concurrency limit or a pace
-// must be holding it back. To test a pace, the address must also be far enough from a ban.
+// mayTestLimit reports whether an address should try to go faster. A quota, a concurrency limit or a
+// pace must be holding it back. To test a pace, the address must also be far enough from a ban.
 func (t *target) mayTestLimit(a *address, v Attempt) bool {
 	switch interval := a.pace.interval(); {
 	case a.quota.Interval(0, v.Now) > interval, a.quotaInferred:
@@ -49,8 +50,9 @@ func (t *target) mayTestLimit(a *address, v Attempt) bool {
 	}
 }
 
-// hasExceededLimit reports whether the address that tests a faster pace has fetched more pages than the learned
-// limit allows. It allows for two extra bursts, because the test may span two windows of the limit.
+// hasExceededLimit reports whether the address that tests a faster pace has fetched more pages than
+// the learned limit allows. It allows for two extra bursts, because the test may span two windows of
+// the limit.
 func (s *scout) hasExceededLimit(maxConcurrent int, now time.Time) bool {
 	a, allowed := s.address, float64(concurrencyTestRounds*maxConcurrent)
 	if interval := a.pace.interval(); interval > 0 {
@@ -59,8 +61,8 @@ func (s *scout) hasExceededLimit(maxConcurrent int, now time.Time) bool {
 	return allowed > 0 && !a.quotaInferred && float64(s.pages) > allowed+2*float64(max(a.burst, 2))
 }
 
-// failLimitTest ends a test of a faster pace because its address was refused. The limit still holds, so all
-// addresses keep their paces.
+// failLimitTest ends a test of a faster pace because its address was refused. The limit still holds,
+// so all addresses keep their paces.
 func (t *target) failLimitTest(a *address, v Attempt) {
 	why := decision.Because("it was refused, so nothing changes")
 	t.log.Act(decision.Tested, why.For("one address with more requests"))

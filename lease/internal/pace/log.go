@@ -10,14 +10,16 @@ import (
 // For a Retry-After of longRetryAfter or more, the log tells the user that the address may be banned.
 const longRetryAfter = 10 * time.Minute
 
-// logDefaultPace logs a coming change of the pace for new addresses, which users see as the target's pace.
+// logDefaultPace logs a coming change of the pace for new addresses, which users see as the target's
+// pace.
 func (t *target) logDefaultPace(to ramp, why decision.Reason) {
 	from, before, after := "full speed", t.addresses.defaultPace.interval(), to.interval()
 	if before > 0 {
 		from = "pace of " + amount.Duration(before)
 	}
 
-	// A speedup starts at the current interval, and a rounding error must not make it look like a slowdown.
+	// A speedup starts at the current interval, and a rounding error must not make it look like a
+	// slowdown.
 	slowed := after.Round(time.Microsecond) > before.Round(time.Microsecond)
 	switch {
 	case before == 0 && after == 0:
@@ -53,8 +55,9 @@ func (t *target) logBackoff(a *address, r Refusal, backoff time.Duration, now ti
 	t.log.ActOn(a.proxy, decision.Cooldown, why.For("for %v", backoff))
 }
 
-// reasonOf describes an address's first refusal in a row for the log. The log merges entries that have the same
-// format string, so the kind of response is put into that string to keep different kinds apart.
+// reasonOf describes an address's first refusal in a row for the log. The log merges entries that
+// have the same format string, so the kind of response is put into that string to keep different
+// kinds apart.
 func reasonOf(a *address, r Refusal) decision.Reason {
 	got := "an address got " + r.answerName()
 	switch {
@@ -66,8 +69,8 @@ func reasonOf(a *address, r Refusal) decision.Reason {
 	return decision.Because(got+" when its requests were %v apart, which may be a rate limit", a.gap)
 }
 
-// answerName describes a refusal for the log. It never says "429", because clients also report other statuses
-// as rate limits.
+// answerName describes a refusal for the log. It never says "429", because clients also report other
+// statuses as rate limits.
 func (r Refusal) answerName() string {
 	switch {
 	case r.Limit > 0:

@@ -3,20 +3,22 @@ package pace
 import "time"
 
 const (
-	// An outage is at least outageRefusals refusals, over at least minOutage, with no page between them.
+	// An outage is at least outageRefusals refusals, over at least minOutage, with no page between
+	// them.
 	outageRefusals, minOutage = 3, time.Second
-	// During an outage, the time between requests is the outage's age divided by outageSpacingDivisor, but
-	// at least minOutageSpacing and at most maxOutageSpacing.
+	// During an outage, the time between requests is the outage's age divided by
+	// outageSpacingDivisor, but at least minOutageSpacing and at most maxOutageSpacing.
 	outageSpacingDivisor, minOutageSpacing, maxOutageSpacing = 4, time.Second, 30 * time.Second
-	// An outage may be a penalty for crawling too fast if the target has been up, since the previous outage,
-	// for less than penaltyUptimeFactor times the outage's length.
+	// An outage may be a penalty for crawling too fast if the target has been up, since the previous
+	// outage, for less than penaltyUptimeFactor times the outage's length.
 	penaltyUptimeFactor = 4
-	// Two outages suggest a quota if the numbers of pages before them are within the ratio sameQuotaRatio.
+	// Two outages suggest a quota if the numbers of pages before them are within the ratio
+	// sameQuotaRatio.
 	sameQuotaRatio = 1.1
 	// An outage that begins within crawlStartTime of the first page is taken for a rate limit.
 	crawlStartTime = 5 * time.Second
-	// A client is taken to have paused for an outage if it reports a refusal lateReportDelay or more after
-	// the request, and all pages stopped within lastPageDelay of that request.
+	// A client is taken to have paused for an outage if it reports a refusal lateReportDelay or more
+	// after the request, and all pages stopped within lastPageDelay of that request.
 	lateReportDelay, lastPageDelay = 12 * time.Second, 2 * time.Second
 )
 
@@ -37,26 +39,28 @@ func (o outage) length() time.Duration { return o.lastRefusal.Sub(o.began) }
 // lasts reports whether the target has refused all requests for longer than a rate limit would explain.
 func (o outage) lasts() bool { return o.refusals >= outageRefusals && o.length() >= minOutage }
 
-// affectsAll reports whether a series of refusals shows that the target has refused everyone. A crawl with a
-// single address cannot tell that from a block of its address, unless its client checks for outages.
+// affectsAll reports whether a series of refusals shows that the target has refused everyone. A
+// crawl with a single address cannot tell that from a block of its address, unless its client checks
+// for outages.
 func (o outage) affectsAll(addresses int) bool {
 	return o.lasts() && (o.clientsWait || addresses != 1)
 }
 
-// isAtCrawlStart reports whether an outage came so soon after the first page that it is more likely a rate
-// limit. A site with a small quota refuses all addresses within the first seconds.
+// isAtCrawlStart reports whether an outage came so soon after the first page that it is more likely
+// a rate limit. A site with a small quota refuses all addresses within the first seconds.
 func (o outage) isAtCrawlStart(uptime time.Duration) bool {
 	return uptime < crawlStartTime || max(uptime, o.length()) < shortWindow
 }
 
-// isUnrelated reports whether an outage has nothing to do with the known limit, as when a site that limits
-// with 429 goes down with 503. An outage soon after the previous outage may be a second limit instead.
+// isUnrelated reports whether an outage has nothing to do with the known limit, as when a site that
+// limits with 429 goes down with 503. An outage soon after the previous outage may be a second limit
+// instead.
 func (o outage) isUnrelated(uptime time.Duration) bool {
 	return 2*o.unrelated > o.refusals && uptime >= penaltyUptimeFactor*o.length()
 }
 
-// spacing returns the time between any two requests during an outage, or 0 if none is needed. An occasional
-// request is enough to see the target return.
+// spacing returns the time between any two requests during an outage, or 0 if none is needed. An
+// occasional request is enough to see the target return.
 func (o outage) spacing() time.Duration {
 	if o.clientsWait || !o.lasts() {
 		return 0
@@ -69,7 +73,8 @@ type outages struct {
 	current outage
 	// upSince is when the last outage ended, or when the first page was requested.
 	upSince time.Time
-	// pages counts the pages since the last outage, and previousPages the pages that led up to that outage.
+	// pages counts the pages since the last outage, and previousPages the pages that led up to that
+	// outage.
 	pages, previousPages int
 }
 
@@ -96,8 +101,8 @@ func (s *outages) addRefusal(v Attempt, r Refusal) {
 
 func (s *outages) addUnrelated() { s.current.unrelated++ }
 
-// backdate moves the start of an outage back to when a refused request was sent, if the refusal is reported
-// late. When a site refuses everything, clients pause before they report.
+// backdate moves the start of an outage back to when a refused request was sent, if the refusal is
+// reported late. When a site refuses everything, clients pause before they report.
 // TestSample/evasive in internal/tests/yield covers this rule.
 func (s *outages) backdate(v Attempt, lastPage time.Time) {
 	if o := &s.current; v.Now.Sub(v.Sent) >= lateReportDelay && lastPage.Sub(v.Sent) < lastPageDelay {
@@ -106,8 +111,9 @@ func (s *outages) backdate(v Attempt, lastPage time.Time) {
 	}
 }
 
-// end closes the current series of refusals because a page has arrived, and returns the series. A page that
-// was requested before the latest refused request ends nothing, and the result is then empty.
+// end closes the current series of refusals because a page has arrived, and returns the series. A
+// page that was requested before the latest refused request ends nothing, and the result is then
+// empty.
 func (s *outages) end(sent time.Time) outage {
 	ended := s.current
 	if ended.refusals == 0 || sent.Before(ended.lastSent) {
@@ -141,9 +147,10 @@ type outageFacts struct {
 	usedAddresses int
 }
 
-// paceAfter decides whether an outage that has ended was really a rate limit, and if so returns the pace for
-// all addresses. A quota shows in the first seconds of a crawl, or recurs after the same number of pages.
-// A penalty recurs soon. Otherwise the target was just down, unless it is known to block addresses.
+// paceAfter decides whether an outage that has ended was really a rate limit, and if so returns the
+// pace for all addresses. A quota shows in the first seconds of a crawl, or recurs after the same
+// number of pages. A penalty recurs soon. Otherwise the target was just down, unless it is known to
+// block addresses.
 func (s *outages) paceAfter(o outage, end time.Time, f outageFacts) (pace ramp, wasLimit bool) {
 	last, uptime := f.shared, o.began.Sub(s.upSince)
 	pagesEach := float64(max(s.pages, 1)) / float64(max(f.usedAddresses, 1))
@@ -155,8 +162,9 @@ func (s *outages) paceAfter(o outage, end time.Time, f outageFacts) (pace ramp, 
 	case s.repeatsPageCount() && pagesEach <= 2*float64(max(last.burst, 1)):
 		return f.defaultPace.slowed(meanInterval, refusedByQuota(last.refusedGap, meanInterval), quotaCost(o.length())), true
 	case s.previousPages > 0 && uptime < penaltyUptimeFactor*o.length():
-		// The measured time between requests may include the wait during the previous outage. The new pace
-		// therefore builds on the estimate of the last slowdown, which leaves that wait out.
+		// The measured time between requests may include the wait during the previous outage. The
+		// new pace therefore builds on the estimate of the last slowdown, which leaves that wait
+		// out.
 		return f.defaultPace.slowed(max(last.pace.safe, scale(last.pace.refused, smallSlowdown)), last.pace.refused, o.length()), true
 	case last.committed:
 		return ramp{}, false

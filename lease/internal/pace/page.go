@@ -70,7 +70,8 @@ func (t *target) applyPage(a *address, v Attempt) {
 	case a.block == nil:
 		t.advancePace(a, v)
 	case v.Sent.Before(a.backoffEnd):
-		// A page that was requested before the refusal arrived does not show that the refusals are over.
+		// A page that was requested before the refusal arrived does not show that the refusals are
+		// over.
 		a.addPage(v.Sent)
 	default:
 		t.endBlock(a, v)
@@ -87,7 +88,8 @@ func (t *target) reviewLimits(a *address, v Attempt, q Stated) {
 	t.profile.noteSustained(a, t.shared.burst)
 	t.quotas.addPage(a, v, q, t.addresses.len())
 
-	// Clients report no refusals during a test for random refusals, so any other test would wrongly pass.
+	// Clients report no refusals during a test for random refusals, so any other test would wrongly
+	// pass.
 	t.scouts.advanceChanceTest(a, v.Now)
 	if t.scouts.chance.address == nil {
 		t.advanceBanTest(a, v)

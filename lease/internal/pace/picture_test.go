@@ -30,8 +30,9 @@ func TestRampPicture(t *testing.T) {
 	}
 }
 
-// drawRamp plots the interval of a pace over time as SVG. It rounds intervals to milliseconds, so that
-// every processor draws the same picture, and paints a background, so that it is legible on a dark page.
+// drawRamp plots the interval of a pace over time as SVG. It rounds intervals to milliseconds, so
+// that every processor draws the same picture, and paints a background, so that it is legible on a
+// dark page.
 func drawRamp(r ramp) string {
 	const end, top = 150 * time.Second, 2 * time.Second
 	const ink, blue, orange = "#1f2328", "#0969da", "#bc4c00"

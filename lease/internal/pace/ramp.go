@@ -26,15 +26,16 @@ const (
 	// shorter than the interval that was refused.
 	minSpeedupBase = 1.3
 
-	// A slowed address returns to the refused speed after minRampDuration to maxRampDuration of crawling.
+	// A slowed address returns to the refused speed after minRampDuration to maxRampDuration of
+	// crawling.
 	minRampDuration, maxRampDuration = 4 * time.Second, time.Hour
 	// A slowed address takes the time of at least minRampPages requests to return to the refused speed.
 	// If that is over a minute, a minute or minSlowRampPages requests suffice, whichever is longer.
 	minRampPages, minSlowRampPages = 10, 4
 	// Near a known limit, each return to the refused speed takes rampGrowth times as long as the last.
 	rampGrowth = 3
-	// Near a known limit, the return to the refused speed takes at least rampBlocks times as long as the
-	// target blocks an address. Blocks then cost about a tenth of the time at most.
+	// Near a known limit, the return to the refused speed takes at least rampBlocks times as long as
+	// the target blocks an address. Blocks then cost about a tenth of the time at most.
 	rampBlocks = 9
 	// At a target that does not ban, an address returns to the refused speed within minQuickPages to
 	// maxQuickPages pages, depending on the burst that the target allows.
@@ -121,7 +122,8 @@ func (r ramp) speedupFactor(burst int, block time.Duration) float64 {
 	return max(1, ratio(r.duration, longest))
 }
 
-// isNarrow reports whether the safe and the refused interval are close, so that the limit is well known.
+// isNarrow reports whether the safe and the refused interval are close, so that the limit is well
+// known.
 func (r ramp) isNarrow() bool { return r.safe < scale(r.refused, narrowRange) }
 
 // hurried returns a pace that starts at the current interval and reaches full speed within seconds.

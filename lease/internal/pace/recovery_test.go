@@ -54,8 +54,9 @@ func TestOtherAnswersDoNotSlowALimitOf429(t *testing.T) {
 	}
 }
 
-// A mobile proxy is away for some seconds now and then. A firewall that limits by silence comes back as soon as the load does.
-func TestAPauseOfAProxyTeachesNoPace(t *testing.T) {
+// A mobile proxy is away for some seconds now and then. A firewall that limits by silence comes back
+// as soon as the load does.
+func TestAPauseOfAProxyCausesNoPace(t *testing.T) {
 	for every, paced := range map[int64]bool{120: false, 25: true} {
 		c := confirming(3, Silent)
 		c.run(30*time.Second, always)
@@ -121,7 +122,8 @@ func TestScoutUndoesTheSlowdownAfterBans(t *testing.T) {
 	}
 }
 
-// The site bans for good at the first excess. Half of the addresses have met that, and the others must not try the limit.
+// The site bans for good at the first excess. Half of the addresses have met that, and the others
+// must not try the limit.
 func TestNoAddressRunsAheadOfALimitThatBans(t *testing.T) {
 	c := confirming(12, Denied)
 	c.run(time.Minute, always)
@@ -152,7 +154,8 @@ func TestSilenceSlowsALimitOf429(t *testing.T) {
 	}
 }
 
-// One address speeds up while the crawl is too slow to show its limit, and is refused when the crawl is quick again.
+// One address speeds up while the crawl is too slow to show its limit, and is refused when the crawl
+// is quick again.
 func TestNewAddressIsNoFasterThanTheFastest(t *testing.T) {
 	c := confirming(2, TooMany)
 	c.run(20*time.Second, buckets(2*time.Second))

@@ -11,8 +11,8 @@ import (
 // Otherwise the slowdown that its refusals have caused is canceled, because no address was too fast.
 func (t *target) reopen(o outage, end time.Time) {
 	if o.clientsWait && t.profile.usualBlock > 0 && o.length() < longBlock {
-		// At a target that is known to block addresses, a brief outage only means that several addresses
-		// have reached the limit together. Their backoffs must go on.
+		// At a target that is known to block addresses, a brief outage only means that several
+		// addresses have reached the limit together. Their backoffs must go on.
 		return
 	}
 	if t.slowdowns.count == 0 {
@@ -41,8 +41,9 @@ func (t *target) reopen(o outage, end time.Time) {
 	}
 }
 
-// release ends the backoff of an address if an outage has caused it and no Retry-After applies. The address
-// resumes with its earlier pace, or with the new common pace if the outage was really a rate limit.
+// release ends the backoff of an address if an outage has caused it and no Retry-After applies. The
+// address resumes with its earlier pace, or with the new common pace if the outage was really a rate
+// limit.
 func (t *target) release(a *address, o outage, end time.Time, wasLimit bool) {
 	b := a.block
 	if b == nil {

@@ -9,24 +9,28 @@ import (
 const (
 	// saveInterval is the least time between two saves of a pace that is only speeding up gradually.
 	saveInterval = time.Minute
-	// maxSavedBlock bounds a restored block length, so that a damaged record cannot overflow computed times.
+	// maxSavedBlock bounds a restored block length, so that a damaged record cannot overflow
+	// computed times.
 	maxSavedBlock = 365 * 24 * time.Hour
 )
 
-// Saved is a pace as it is kept across restarts. It belongs to one address or, if Proxy is empty, to all
-// addresses without a record of their own. It replaces the previous record of its target and proxy.
+// Saved is a pace as it is kept across restarts. It belongs to one address or, if Proxy is empty, to
+// all addresses without a record of their own. It replaces the previous record of its target and
+// proxy.
 type Saved struct {
 	Pair
-	// Reach names the host or section of the site that the pace applies to. It is set only if Proxy is empty.
+	// Reach names the host or section of the site that the pace applies to. It is set only if Proxy
+	// is empty.
 	Reach string
 	// Gone is true if the record is to be deleted. Only Target and Proxy are then set.
 	Gone bool
-	// Interval is the time between requests, which falls to RefusedInterval during RampDuration of successful
-	// crawling. All three are 0 at full speed.
+	// Interval is the time between requests, which falls to RefusedInterval during RampDuration of
+	// successful crawling. All three are 0 at full speed.
 	Interval, RefusedInterval, RampDuration time.Duration
 	// Block is for how long the target usually blocks an address that exceeds its limit, or 0.
 	Block time.Duration
-	// Strikes is the number of recent refusals of the address, which the target may count towards a ban.
+	// Strikes is the number of recent refusals of the address, which the target may count towards a
+	// ban.
 	Strikes int
 	// Struck is when the backoff after the address's last refusal ended.
 	Struck time.Time
@@ -34,8 +38,8 @@ type Saved struct {
 	Slowed, At time.Time
 }
 
-// SetReach stores the caller's description of the host or section that a target's pace applies to. The text is
-// saved and forgotten together with the pace.
+// SetReach stores the caller's description of the host or section that a target's pace applies to.
+// The text is saved and forgotten together with the pace.
 func (tb *Table) SetReach(name, text string, now time.Time) {
 	t := tb.touch(name, now)
 	changed := t.reach != text
@@ -46,7 +50,8 @@ func (tb *Table) SetReach(name, text string, now time.Time) {
 	}
 }
 
-// Reach returns the description of the host or section that a target's pace applies to, or "" if none is set.
+// Reach returns the description of the host or section that a target's pace applies to, or "" if
+// none is set.
 func (tb *Table) Reach(name string) string {
 	if t := tb.targets[name]; t != nil {
 		return t.reach
@@ -101,15 +106,15 @@ func (t *target) restoreAddress(saved Saved, pace ramp) {
 
 	if saved.Strikes > 0 && pace.safe > 0 {
 		t.restoreStrikes(a, saved)
-		// The target's token bucket may have refilled during the restart, and would hide too fast a pace for a
-		// while. An address that is at risk of a ban therefore regains speed slowly.
+		// The target's token bucket may have refilled during the restart, and would hide too fast a
+		// pace for a while. An address that is at risk of a ban therefore regains speed slowly.
 		pace = pace.outlasting(assumedBurst)
 	}
 	t.addresses.replacePace(a, pace)
 }
 
-// restoreStrikes restores the count of an address's recent refusals, because the target still counts them
-// towards a ban after the crawler has restarted.
+// restoreStrikes restores the count of an address's recent refusals, because the target still counts
+// them towards a ban after the crawler has restarted.
 func (t *target) restoreStrikes(a *address, saved Saved) {
 	a.strikes = min(saved.Strikes, banStrikes)
 	a.backoffEnd = saved.Struck
@@ -120,8 +125,9 @@ func (t *target) restoreStrikes(a *address, saved Saved) {
 	}
 }
 
-// trustsRefusals reports whether clients should report refusals without confirming them, shortly after a
-// restart. The limit is already known, and confirming it again could cost enough refusals for a ban.
+// trustsRefusals reports whether clients should report refusals without confirming them, shortly
+// after a restart. The limit is already known, and confirming it again could cost enough refusals
+// for a ban.
 func (t *target) trustsRefusals(now time.Time) bool {
 	return now.Before(t.trustedUntil) && !t.profile.doesNotBan
 }
@@ -134,7 +140,8 @@ func (t *target) saveIfDue(a *address, now time.Time) {
 	}
 }
 
-// updateSaved saves an address again if it has a saved record, so that a restart brings back no outdated pace.
+// updateSaved saves an address again if it has a saved record, so that a restart brings back no
+// outdated pace.
 func (t *target) updateSaved(a *address, now time.Time) {
 	if !a.savedAt.IsZero() {
 		t.save(a, now)
@@ -148,7 +155,8 @@ func (t *target) save(a *address, now time.Time) {
 		return
 	}
 
-	// The slower pace of a refused address is saved only once a page has shown that the target is not down.
+	// The slower pace of a refused address is saved only once a page has shown that the target is
+	// not down.
 	pace := a.pace
 	if t.shared.committed && !t.shared.canceled {
 		pace = a.upcomingPace()
@@ -164,7 +172,8 @@ func (t *target) save(a *address, now time.Time) {
 	t.write(saved, pace)
 }
 
-// saveBlocked saves the pace for new addresses, and the paces with which the refused addresses will resume.
+// saveBlocked saves the pace for new addresses, and the paces with which the refused addresses will
+// resume.
 func (t *target) saveBlocked(now time.Time) {
 	t.saveDefaultPace(now)
 	for a := range t.addresses.all() {
@@ -179,7 +188,8 @@ func (t *target) saveDefaultPace(now time.Time) {
 	t.write(Saved{Pair: Pair{Target: t.name}, Reach: t.reach, At: now}, t.addresses.defaultPace)
 }
 
-// write fills a record with the current state of a pace, and passes the record to the callback Table.Save.
+// write fills a record with the current state of a pace, and passes the record to the callback
+// Table.Save.
 func (t *target) write(saved Saved, pace ramp) {
 	save := *t.onSave
 	if save == nil {

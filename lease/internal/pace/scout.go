@@ -7,24 +7,26 @@ import (
 )
 
 const (
-	// The pause between two tests of a limit is the limit's age divided by scoutPauseDivisor, and at least
-	// minScoutPause. At a target that does not ban, the pause is at most cheapScoutPause.
+	// The pause between two tests of a limit is the limit's age divided by scoutPauseDivisor, and at
+	// least minScoutPause. At a target that does not ban, the pause is at most cheapScoutPause.
 	scoutPauseDivisor, minScoutPause, cheapScoutPause = 4, 15 * time.Second, 30 * time.Second
-	// Refusals of requests in flight delay the next test of a limit by at most maxScoutPauses usual pauses.
+	// Refusals of requests in flight delay the next test of a limit by at most maxScoutPauses usual
+	// pauses.
 	maxScoutPauses = 4
-	// The address that tests a limit goes scoutSpeedup times as fast as its pace, and waits no longer than
-	// maxScoutInterval between requests.
+	// The address that tests a limit goes scoutSpeedup times as fast as its pace, and waits no
+	// longer than maxScoutInterval between requests.
 	scoutSpeedup, maxScoutInterval = 4, 2 * time.Second
-	// An address that tests full speed starts with one request at a time, and gains one more for every
-	// pagesPerConcurrent pages. A limit would refuse all requests in flight, and count each towards a ban.
+	// An address that tests full speed starts with one request at a time, and gains one more for
+	// every pagesPerConcurrent pages. A limit would refuse all requests in flight, and count each
+	// towards a ban.
 	pagesPerConcurrent = 4
-	// A test is given up if its address sends no request for limitScoutTimeout or, in a test at full speed,
-	// for fullSpeedScoutTimeout.
+	// A test is given up if its address sends no request for limitScoutTimeout or, in a test at full
+	// speed, for fullSpeedScoutTimeout.
 	limitScoutTimeout, fullSpeedScoutTimeout = 15 * time.Minute, time.Minute
 )
 
-// scout is one address that goes faster than the others, to test whether their slowdown is needed. The zero
-// value means that no test is running.
+// scout is one address that goes faster than the others, to test whether their slowdown is needed.
+// The zero value means that no test is running.
 type scout struct {
 	address *address
 	since   time.Time
@@ -47,7 +49,8 @@ type scouts struct {
 
 	// limit is the address that exceeds its pace or its quota, to test whether the limit still holds.
 	limit scout
-	// afterBans is the address that runs at full speed, to test whether speed has caused the recent bans.
+	// afterBans is the address that runs at full speed, to test whether speed has caused the recent
+	// bans.
 	afterBans scout
 	// chance is the address that runs at full speed, to test whether the target refuses at random.
 	chance scout
@@ -59,15 +62,15 @@ type scouts struct {
 type scoutSchedule struct {
 	// limitSince is when the limit was first learned, and due is the earliest time of the next test.
 	limitSince, due time.Time
-	// refusalIsCheap is true if the target does not ban and the clients filter out random refusals, so that
-	// the limit can be tested often.
+	// refusalIsCheap is true if the target does not ban and the clients filter out random refusals,
+	// so that the limit can be tested often.
 	refusalIsCheap bool
 	// wasRefused is true once a test of a faster pace has been refused, which confirms the limit.
 	wasRefused bool
 }
 
-// pause returns the time between two tests of a limit. It grows with the limit's age, because an old limit
-// will probably stay, and the target may count each test's refusal towards a ban.
+// pause returns the time between two tests of a limit. It grows with the limit's age, because an old
+// limit will probably stay, and the target may count each test's refusal towards a ban.
 func (s *scoutSchedule) pause(now time.Time) time.Duration {
 	pause := max(now.Sub(s.limitSince)/scoutPauseDivisor, minScoutPause)
 	if s.refusalIsCheap {
@@ -90,7 +93,8 @@ func (s *scouts) stop(which *scout, why decision.Reason) {
 	*which = scout{}
 }
 
-// drop ends the tests of an address that is being forgotten. A test for random refusals is left to time out.
+// drop ends the tests of an address that is being forgotten. A test for random refusals is left to
+// time out.
 func (s *scouts) drop(a *address) {
 	why := decision.Because("its address is out of use")
 	if a == s.limit.address {
@@ -112,7 +116,8 @@ func (s *scouts) postpone(why decision.Reason, now time.Time) {
 	c.due = now.Add(max(c.pause(now), c.due.Sub(now)))
 }
 
-// confirmLimit records that the target has refused a test of a faster pace, and schedules the next test.
+// confirmLimit records that the target has refused a test of a faster pace, and schedules the next
+// test.
 func (s *scouts) confirmLimit(why decision.Reason, now time.Time) {
 	s.schedule.wasRefused = true
 	s.postpone(why, now)
@@ -126,15 +131,16 @@ func (s *scouts) forgetLimit(why decision.Reason) {
 
 func (s *scouts) setCheap(cheap bool) { s.schedule.refusalIsCheap = cheap }
 
-// addLateRefusal delays the next test of a limit for each further request that was in flight when a paced
-// address was refused. Where refusals arrive slowly, a test would cost several refusals too.
+// addLateRefusal delays the next test of a limit for each further request that was in flight when a
+// paced address was refused. Where refusals arrive slowly, a test would cost several refusals too.
 func (s *scouts) addLateRefusal(a *address, now time.Time) {
 	if c := &s.schedule; a.block != nil && a.pace.safe > 0 && !c.limitSince.IsZero() {
 		c.due = minTime(c.due.Add(c.pause(now)), now.Add(maxScoutPauses*c.pause(now)))
 	}
 }
 
-// startChanceTest lets an address test at full speed whether refusals are random, and ends all other tests.
+// startChanceTest lets an address test at full speed whether refusals are random, and ends all other
+// tests.
 func (s *scouts) startChanceTest(a *address, now time.Time) {
 	why := decision.Because("one address runs at full speed, to test whether that brings more refusals")
 	s.postpone(why, now)
@@ -142,8 +148,8 @@ func (s *scouts) startChanceTest(a *address, now time.Time) {
 	s.start(&s.chance, a, why, now)
 }
 
-// advanceChanceTest counts a page of the address that tests for random refusals. It ends the test if that
-// address has been idle for a minute, because package blame may have forgotten the test.
+// advanceChanceTest counts a page of the address that tests for random refusals. It ends the test if
+// that address has been idle for a minute, because package blame may have forgotten the test.
 func (s *scouts) advanceChanceTest(a *address, now time.Time) {
 	switch c := &s.chance; {
 	case c.address == nil:
@@ -167,8 +173,8 @@ func (s *scouts) expectsRefusal(a *address) bool {
 	return a == s.limit.address || a == s.afterBans.address
 }
 
-// maxConcurrent returns how many requests an address may have in flight, or 0 for any number. The result is
-// the learned limit, unless the address is running a test.
+// maxConcurrent returns how many requests an address may have in flight, or 0 for any number. The
+// result is the learned limit, unless the address is running a test.
 func (s *scouts) maxConcurrent(a *address, learned int) int {
 	switch a {
 	case s.chance.address:
@@ -181,8 +187,8 @@ func (s *scouts) maxConcurrent(a *address, learned int) int {
 	return learned
 }
 
-// interval returns the time between the requests of an address that is testing a faster pace. For any other
-// address, isScout is false. A test at full speed still obeys the address's quota.
+// interval returns the time between the requests of an address that is testing a faster pace. For
+// any other address, isScout is false. A test at full speed still obeys the address's quota.
 func (s *scouts) interval(a *address, v Attempt, q *quotas, addresses int) (_ time.Duration, isScout bool) {
 	switch a {
 	case s.afterBans.address, s.chance.address:
@@ -193,8 +199,9 @@ func (s *scouts) interval(a *address, v Attempt, q *quotas, addresses int) (_ ti
 	return 0, false
 }
 
-// limitScoutInterval returns the time between the requests of the address that tests a limit. The address goes
-// four times as fast as its pace, or sends one request more than an untested quota allows.
+// limitScoutInterval returns the time between the requests of the address that tests a limit. The
+// address goes four times as fast as its pace, or sends one request more than an untested quota
+// allows.
 func limitScoutInterval(a *address, v Attempt, q *quotas, addresses int) time.Duration {
 	interval := max(a.pace.interval(), q.shortInterval(a, v.Now))
 	switch {
@@ -206,7 +213,7 @@ func limitScoutInterval(a *address, v Attempt, q *quotas, addresses int) time.Du
 		return max(interval, a.quota.Interval(v.InFlight-1, v.Now))
 	}
 
-	// If other addresses can take over, the testing address spends its quota without spreading it. A penalty
-	// for the one extra request then falls into the current window.
+	// If other addresses can take over, the testing address spends its quota without spreading it. A
+	// penalty for the one extra request then falls into the current window.
 	return interval
 }

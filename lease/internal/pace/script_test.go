@@ -19,7 +19,8 @@ type script struct {
 
 func newScript(proxies int) *script { return &script{now: time.Unix(0, 0), proxies: proxies} }
 
-// newPacedScript returns a script whose target is known to accept one request a second from each address.
+// newPacedScript returns a script whose target is known to accept one request a second from each
+// address.
 func newPacedScript(proxies int, refused time.Duration) *script {
 	s := newScript(proxies)
 	s.Restore(Saved{Pair: Pair{Target: "shop"}, Interval: time.Second, RefusedInterval: refused, RampDuration: time.Hour, At: s.now})

@@ -7,24 +7,27 @@ import (
 )
 
 const (
-	// A response is slow if it takes more than slowFactor times the usual time, and more than slowBy longer.
+	// A response is slow if it takes more than slowFactor times the usual time, and more than slowBy
+	// longer.
 	slowFactor, slowBy = 2, 200 * time.Millisecond
-	// The usual response time moves by the factor stepDown after a faster response, and by stepUp after a slower
-	// response. It thus converges on the 30th percentile.
+	// The usual response time moves by the factor stepDown after a faster response, and by stepUp
+	// after a slower response. It thus converges on the 30th percentile.
 	stepDown, stepUp = 0.93, 1.0316
-	// maxResponseTime caps a reported response time, so that an absurd value cannot overflow computed times.
+	// maxResponseTime caps a reported response time, so that an absurd value cannot overflow
+	// computed times.
 	maxResponseTime = 4 * time.Minute
-	// A slow address is offered last for minLag. The time doubles, up to maxLag, while the address stays slow.
+	// A slow address is offered last for minLag. The time doubles, up to maxLag, while the address
+	// stays slow.
 	minLag, maxLag = 30 * time.Second, 4 * time.Minute
-	// At least fewestLeft addresses, and a quarter of all addresses, stay in normal use however slow they are,
-	// so that the load does not fall on the fastest few.
+	// At least fewestLeft addresses, and a quarter of all addresses, stay in normal use however slow
+	// they are, so that the load does not fall on the fastest few.
 	fewestLeft = 3
 	// After allRedirected redirected pages in a row, the target is taken to redirect every request.
 	allRedirected = 16
 )
 
-// speeds finds the addresses that get much slower responses from a target than other addresses do. Some sites
-// delay an address instead of refusing it, and some routes are slow.
+// speeds finds the addresses that get much slower responses from a target than other addresses do.
+// Some sites delay an address instead of refusing it, and some routes are slow.
 type speeds struct {
 	usual time.Duration
 	// lagging counts the addresses that are offered last because their responses are slow.
@@ -39,8 +42,8 @@ type speed struct {
 	lag time.Duration
 }
 
-// judgeSpeed records a response time, and returns for how long the address should be offered last. It logs
-// when an address first turns out to be slow.
+// judgeSpeed records a response time, and returns for how long the address should be offered last.
+// It logs when an address first turns out to be slow.
 func (t *target) judgeSpeed(a *address, took time.Duration, redirected bool) time.Duration {
 	before := a.speed.lag
 	lag := t.speeds.judge(&a.speed, took, redirected, t.addresses.len())
@@ -53,8 +56,8 @@ func (t *target) judgeSpeed(a *address, took time.Duration, redirected bool) tim
 	return lag
 }
 
-// judge records a response time, and returns for how long the address should be offered last. That takes two
-// slow responses in a row, because a single slow response may be due to its page.
+// judge records a response time, and returns for how long the address should be offered last. That
+// takes two slow responses in a row, because a single slow response may be due to its page.
 func (s *speeds) judge(own *speed, took time.Duration, redirected bool, addresses int) time.Duration {
 	if took <= 0 {
 		return 0
@@ -84,9 +87,10 @@ func (s *speeds) clear(own *speed) {
 	}
 }
 
-// updateUsual moves the usual response time towards a new sample. It skips redirected pages unless all pages are
-// redirected, because a redirect may lead to a quick block page, which would make good addresses look slow.
-// TestQuickBlockPagesKeepNoAddressOut in internal/tests/yield covers both cases.
+// updateUsual moves the usual response time towards a new sample. It skips redirected pages unless
+// all pages are redirected, because a redirect may lead to a quick block page, which would make good
+// addresses look slow. TestQuickBlockPagesKeepNoAddressOut in internal/tests/yield covers both
+// cases.
 func (s *speeds) updateUsual(took time.Duration, redirected bool) {
 	s.redirectedInARow++
 	if !redirected {

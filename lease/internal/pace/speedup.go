@@ -21,7 +21,8 @@ func (tb *Table) Hasten(name string, gap time.Duration) {
 	for a := range t.addresses.all() {
 		t.adoptShared(a)
 		if a.block != nil {
-			// The addresses that have left may have caused this address's refusal, so it slows no further.
+			// The addresses that have left may have caused this address's refusal, so it slows no
+			// further.
 			a.block.explained = true
 		}
 		if a.interval() <= interval {

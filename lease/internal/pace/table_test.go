@@ -18,8 +18,8 @@ type crawl struct {
 	now             time.Time
 	next            []time.Time
 	pages, refusals []int
-	confirms        bool        // its refusals
-	kind            RefusalKind // of the next refusal
+	confirms        bool        // The client confirms its refusals.
+	kind            RefusalKind // The next refusal has this kind.
 }
 
 func newCrawl(addresses int) *crawl {
@@ -69,7 +69,7 @@ func buckets(interval time.Duration) func(key int, now time.Time) bool {
 	}
 }
 
-func TestAddressesFollowEachOther(t *testing.T) {
+func TestAddressesShareSlowdowns(t *testing.T) {
 	c := newCrawl(12)
 	c.run(10*time.Minute, buckets(2*time.Second))
 	if sum(c.pages) < 3200 || slices.Max(c.refusals) > 4 {
@@ -283,7 +283,7 @@ func TestALargeFleetKeepsItsPaces(t *testing.T) {
 	}
 }
 
-// The kinds of refusal to requests that overlap arrive in any order.
+// The responses to overlapping requests may arrive in any order.
 func TestOrderOfReportsDoesNotChangeTheEstimate(t *testing.T) {
 	const gap, pages = 100 * time.Millisecond, 200
 	estimate := func(request func(report int) int) time.Duration {
