@@ -22,7 +22,7 @@ const (
 func (t *target) advanceLimitTest(a *address, v Attempt) {
 	switch s := &t.scouts.limit; {
 	case a == s.address && a.quota.Left(v.Now) < 0:
-		t.quotas.ignore(t.addresses.all(), v.Now)
+		t.quotas.ignore(&t.addresses, v.Now)
 		t.scouts.postpone(decision.Because("the scout was served beyond the quota"), v.Now)
 	case a == s.address:
 		s.addPage()

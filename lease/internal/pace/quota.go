@@ -1,7 +1,6 @@
 package pace
 
 import (
-	"iter"
 	"slices"
 	"time"
 
@@ -182,27 +181,27 @@ func (q *quotas) infer(a *address) {
 
 // ignore disregards the quotas of all addresses for an hour, after the target has served more than
 // its quota. Some sites send headers for a quota that they do not enforce.
-func (q *quotas) ignore(addresses iter.Seq[*address], now time.Time) {
+func (q *quotas) ignore(addresses *addressSet, now time.Time) {
 	why := decision.Because("the site serves more than its quota")
 	q.log.Change("quota", "quota ignored", why)
 	q.log.Act(decision.SpedUp, why)
 
 	q.ignoredUntil = now.Add(quotaVerdictMemory)
-	for a := range addresses {
+	for a := range addresses.all() {
 		a.clearQuota()
 	}
 }
 
 // hurry lets addresses spend the rest of their stated quotas without delay. It returns the sorted
 // names of the proxies that were spreading their quotas until now.
-func (q *quotas) hurry(addresses iter.Seq[*address], now time.Time) []string {
+func (q *quotas) hurry(addresses *addressSet, now time.Time) []string {
 	if q.stated.Limit == 0 || now.Sub(q.lastHurry) < hurryPause {
 		return nil
 	}
 	q.lastHurry = now
 
 	var proxies []string
-	for a := range addresses {
+	for a := range addresses.all() {
 		if a.quotaInferred {
 			continue
 		}

@@ -35,7 +35,7 @@ func (tb *Table) Hurry(name string, now time.Time) (proxies []string) {
 	if t == nil {
 		return nil
 	}
-	return t.quotas.hurry(t.addresses.all(), now)
+	return t.quotas.hurry(&t.addresses, now)
 }
 
 // DroppedQuotas reports whether a page at exactly the given time has shown that a target does not
