@@ -63,6 +63,14 @@ type wave struct {
 	hitBusiest bool
 }
 
+// latestWaveSize returns the size of the latest wave, or 0 if chance has explained all waves.
+func (b *bans) latestWaveSize() int {
+	if b.wave == nil {
+		return 0
+	}
+	return b.wave.size
+}
+
 // smallWave returns how many addresses must be refused together for a rate limit to be a likely cause.
 func (t *target) smallWave() int { return max(2, t.addresses.len()/20) }
 
@@ -138,7 +146,7 @@ func (t *target) judgeLastingBlock(a *address, now time.Time) {
 	case b.kind != unknownBlocks:
 	case w.size >= t.largeWave() && a.served:
 		t.setBlockKind(bansOnExcess, decision.Because("addresses were refused %d times in one wave, and a backoff did not help; the pace may be the cause", w.size))
-	case max(w.size, b.wave.size) < t.smallWave() && !w.hitBusiest && !b.restored && !b.test.failed:
+	case max(w.size, b.latestWaveSize()) < t.smallWave() && !w.hitBusiest && !b.restored && !b.test.failed:
 		t.concludeSingleBans(decision.Because("an address stays refused, while busier ones are served"), now)
 	}
 }

@@ -102,3 +102,19 @@ func TestALongBlockIsAQuotaOnlyAfterAsManyPagesAsTheFirst(t *testing.T) {
 		equal(t, fmt.Sprintf("%d pages are spread over the block", pages), s.interval(0) > 10*time.Second, want)
 	}
 }
+
+func TestBlockOutlastsTheVerdictOfChance(t *testing.T) {
+	at := func(second int64) Attempt {
+		now := time.Unix(second, 0)
+		return Attempt{Pair: Pair{Target: "shop", Proxy: "a"}, Sent: now, Now: now, Proxies: 1}
+	}
+	refusal := Refusal{RetryAfter: 15 * time.Second, MaxBackoff: time.Hour, Confirmed: true}
+	var table Table
+	table.Served(at(0), 0, Stated{})
+	table.Refused(at(1), refusal)
+	table.SetChance("shop", true, at(2).Now)
+
+	if got := table.Refused(at(17), refusal); got < refusal.RetryAfter {
+		t.Errorf("got a backoff of %v, want at least %v", got, refusal.RetryAfter)
+	}
+}

@@ -12,7 +12,7 @@ const (
 	// quotaVerdictMemory is how long the verdict that a target does or does not enforce its quota is
 	// trusted.
 	quotaVerdictMemory = time.Hour
-	// A refusal that states a spent quota is always believed if the reset is at least distantReset
+	// A refusal that states a spent quota is always accepted if the reset is at least distantReset
 	// away. A pace that was learned from so long a wait would stall the crawl in the next window.
 	distantReset = 10 * time.Minute
 	// With at least minRotation addresses in turn, each may spread its quota over longer intervals,

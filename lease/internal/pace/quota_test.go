@@ -63,8 +63,8 @@ func TestAQuotaIsIgnoredOnceTheScoutIsServedBeyondIt(t *testing.T) {
 
 	s.Served(s.attempt(0), 0, spent)
 	equal(t, "dropped beyond the quota", s.DroppedQuotas("shop", s.now), true)
-	equal(t, "a spent quota is believed", s.Spent(s.attempt(0), spent), false)
-	equal(t, "a distant reset is believed", s.Spent(s.attempt(0), Stated{Limit: 10, Reset: time.Hour}), true)
+	equal(t, "a spent quota is accepted", s.Spent(s.attempt(0), spent), false)
+	equal(t, "a distant reset is accepted", s.Spent(s.attempt(0), Stated{Limit: 10, Reset: time.Hour}), true)
 }
 
 func TestAnEnforcedQuotaIsNotExceededAgain(t *testing.T) {
