@@ -10,7 +10,7 @@ func TestFutility(t *testing.T) {
 	for name, c := range map[string]struct {
 		afterPage, afterRefusal float64 // the chance of a refusal
 		waited                  time.Duration
-		futile                  bool
+		ineffective             bool
 	}{
 		"half at any pace":                 {0.5, 0.5, time.Second, true},
 		"most at any pace":                 {0.8, 0.8, time.Second, true},
@@ -32,8 +32,8 @@ func TestFutility(t *testing.T) {
 			refused[i%len(refused)], last = now, now
 			shown = shown || f.IsIneffective()
 		}
-		if shown != c.futile {
-			t.Errorf("%s: futile is %v", name, shown)
+		if shown != c.ineffective {
+			t.Errorf("%s: ineffective is %v", name, shown)
 		}
 	}
 }
@@ -57,7 +57,7 @@ func TestChanceNoticesOnlyAClearChange(t *testing.T) {
 }
 
 func TestRefusedRetriesAreNoChance(t *testing.T) {
-	for retries, futile := range map[float64]bool{0.3: true, 0.8: false} {
+	for retries, ineffective := range map[float64]bool{0.3: true, 0.8: false} {
 		var f Slowdown
 		dice := rand.New(rand.NewPCG(1, 2))
 		for i := range 300 {
@@ -67,8 +67,8 @@ func TestRefusedRetriesAreNoChance(t *testing.T) {
 			f.NoteTry(dice.Float64() < 0.3, false)
 			f.NoteTry(dice.Float64() < retries, true)
 		}
-		if f.IsIneffective() != futile {
-			t.Errorf("with %v of the retries refused, futile is %v", retries, !futile)
+		if f.IsIneffective() != ineffective {
+			t.Errorf("with %v of the retries refused, ineffective is %v", retries, !ineffective)
 		}
 	}
 }

@@ -2,7 +2,7 @@ package blame
 
 import "testing"
 
-func TestPaceNone(t *testing.T) {
+func TestUnpacedTarget(t *testing.T) {
 	const unpaced = "none " + warm
 	runScripts(t, map[string]script{
 		"a refusal is only retried":              unpaced + "3x *429 = random random random",
