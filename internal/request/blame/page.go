@@ -50,13 +50,15 @@ func (p *Page) unlock() {
 // urlState is what the recorded requests have shown about a URL.
 type urlState struct {
 	served uint64 // the last request that succeeded
-	broken bool   // it has failed through several proxies since
+	// broken is true if the URL has failed through several proxies since it was last served.
+	broken bool
 }
 
 // targetState is what the recorded requests have shown about a target.
 type targetState struct {
-	served   uint64   // the last request that succeeded
-	failing  bool     // a request has failed since
+	served uint64 // the last request that succeeded
+	// failing is true if an attempt has failed for an unclear reason since the target's last page.
+	failing  bool
 	suspects []string // proxies whose last attempt failed without proof of their fault
 	limited  []string // proxies whose last answer was a rate limit that needed no proof, as under a fixed pace
 
@@ -89,8 +91,9 @@ func (p transientFaults) chance() int {
 type pairState struct {
 	served     bool
 	unanswered int
-	last       failure // zero after a success
-	forbidden  []failure
+	// last is the proxy's latest request if that has failed, and otherwise zero.
+	last      failure
+	forbidden []failure
 }
 
 // failure is a recorded request that has failed through a proxy.

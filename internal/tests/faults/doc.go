@@ -2,7 +2,7 @@
 // the gateway and by [github.com/proxyfleet/fleet/lease/leasehttp] with default settings.
 //
 //	go test -v ./internal/tests/faults                                        # one line for each cell
-//	go test -v ./internal/tests/faults -run 'Matrix/header-silent/always/gateway/query' -trace
+//	go test -v ./internal/tests/faults -run 'Matrix/header-silent/always/gateway/query' -args -trace
 //
 // limits_test.go lists the cells that cannot keep a promise, which are explained below. lookalike_test.go has the
 // healthy crawls that look like a fault.

@@ -2,7 +2,7 @@
 // [github.com/proxyfleet/fleet/lease/leasehttp] with default settings, and what it gets with round-robin.
 //
 //	go test -v ./internal/tests/yield                                         # one line for each crawl, as fleet/round-robin
-//	go test -v ./internal/tests/yield -run 'Messy/^limit$' -seeds 1 -trace    # requests, reports and paces
+//	go test -v ./internal/tests/yield -run 'Messy/^limit$' -seeds 1 -args -trace    # requests, reports and paces
 //	go test -v ./internal/tests/yield -run Drawn -sites 200 -first 1000
 //	go test -v ./internal/tests/yield -run Fair -sites 200 -first 1000       # the same sites, by the time for one list of pages
 //	go test -v ./internal/tests/yield -run PlainGrid -cells 150 -seeds 1      # short jobs at plain limits, against tuned and adaptive delays
