@@ -53,32 +53,33 @@ type Memory struct {
 	refused  refusedProxies
 	history  shared.Slot
 
-	mu        sync.Mutex
-	now       time.Time // the time of the operation that holds the lock
-	stopped   error     // set by Stop, or when the log has failed
-	logFailed bool
-	members   memberTable
-	leases    leaseTable // open and recently ended leases, by ID
-	expiry    expiry     // open leases, by expiry time
-	requests  requestTable
-	sessions  sessionTable
-	rules     ruleSet
-	cooldowns cooldownTable
-	failures  failureTable
-	owners    ownerTable
-	notices   notices
-	throttle  *throttle
-	lags      lagTable
-	results   resultTable
-	fallbacks fallbackTable
-	direct    directFirst
-	demand    demandTable
-	closures  closureList
-	unset     unsetFields
-	notes     notes
-	earlier   *earlierRuns // or nil
-	stalls    []Stall
-	log       logBuffer
+	mu         sync.Mutex
+	now        time.Time // the time of the operation that holds the lock
+	stopped    error     // set by Stop, or when the log has failed
+	logFailed  bool
+	members    memberTable
+	leases     leaseTable // open and recently ended leases, by ID
+	expiry     expiry     // open leases, by expiry time
+	requests   requestTable
+	sessions   sessionTable
+	rules      ruleSet
+	cooldowns  cooldownTable
+	failures   failureTable
+	owners     ownerTable
+	notices    notices
+	throttle   *throttle
+	lags       lagTable
+	results    resultTable
+	suspicions suspicionTable
+	fallbacks  fallbackTable
+	direct     directFirst
+	demand     demandTable
+	closures   closureList
+	unset      unsetFields
+	notes      notes
+	earlier    *earlierRuns // or nil
+	stalls     []Stall
+	log        logBuffer
 
 	touched touched               // what index and waiting do not know yet
 	index   *index.Index[*member] // finds free proxies in the order of the policy

@@ -117,6 +117,15 @@ func (m *Memory) applyReport(id string, public Report, now time.Time) (failed st
 	}
 	t.reported = true
 	key := cmp.Or(m.rules.keyOf(public.Target, public.Part), t.target)
+	public, applies := m.compareReport(t, public, key)
+	if !applies {
+		return "", nil
+	}
+	return m.applyCompared(t, public, key, now), nil
+}
+
+// applyCompared applies a report that needs no further comparison. Its result is as in applyReport.
+func (m *Memory) applyCompared(t *slot, public Report, key targetKey, now time.Time) (failed string) {
 	if t.granted.Key == DirectKey && key != "" {
 		public = asDirect(public, m.rules.of(key).Rule)
 	}
@@ -137,7 +146,7 @@ func (m *Memory) applyReport(id string, public Report, now time.Time) (failed st
 			failed = p.candidate.Key
 		}
 	}
-	return failed, nil
+	return failed
 }
 
 // reportOnTarget applies any outcome but Failed. p is nil if the proxy is gone.
