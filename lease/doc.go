@@ -1,11 +1,17 @@
 // Package lease grants crawlers leases on healthy proxies, and keeps proxies from the sites that have banned them.
 //
-// A crawler acquires a lease from a [Store], sends its requests through the proxy of the lease, reports the outcome and
-// releases the lease. The store limits the leases per proxy, offers no unhealthy proxy, and gives a banned proxy a cooldown
-// for that target only.
+//	err := lease.Do(ctx, store, lease.Request{Target: "example.com"},
+//		func(ctx context.Context, p lease.Endpoint) (lease.Response, error) {
+//			status, retryAfter, err := fetch(ctx, p.RevealURL()) // any HTTP client
+//			return lease.Response{Status: status, RetryAfter: retryAfter}, err
+//		})
 //
-// Most crawlers do not call a store themselves: package leasehttp leases a proxy for each request of an HTTP client. This package
-// links only the standard library, package secret and internal parts.
+// [Do] acquires a lease from a [Store], calls your function with its proxy, reports the outcome and
+// releases the lease. The store limits the leases per proxy, offers no unhealthy proxy, and gives a
+// banned proxy a cooldown for that target only. [NewMemory] makes a store, and so does a fleet.
+//
+// With net/http, use package leasehttp instead, which also retries. This package links only the
+// standard library, package secret and internal parts.
 //
 // # Leasing a proxy
 //
@@ -22,8 +28,11 @@
 // # Limits of a target
 //
 // A [Rule] limits the requests to one target. It also has the [Repeat] for retries and hedged requests, and the block-page matchers,
-// [Signs], which clients get as a [SignTable]. Without a rule, the store learns the pace of a target from the reports: the interval
-// that the target allows each address. Four types have similar names:
+// [Signs], which clients get as a [SignTable]. Without a rule, the store learns the pace of a target from
+// reports with Report.Detected, which Do and leasehttp set. The pace is the interval that the target
+// allows each address. Any other refusal starts a cooldown of ten minutes.
+//
+// Four types have similar names:
 //
 //   - [Pace] is a setting of a rule. It says whether the store learns from refusals, or starts a fixed cooldown.
 //   - [Pacer] is an interface of a store. A holder calls it to wait before each further request within one lease.

@@ -278,7 +278,9 @@ type ReportRequest struct {
 	// "rate_limited" it is the limit that has refused the request. Since 0.5.0.
 	Quota Quota `json:"quota,omitzero"`
 	// Cause says how the target has refused. With unreachable it is "overloaded" if the site has answered, as with 503, or "silent".
-	// "untested_wait" means that RetryAfterSeconds may hold only for one URL, so that the server tests it. Other values are ignored. Since 0.8.0.
+	// "untested_wait" means that RetryAfterSeconds may hold only for one URL, so that the server tests it. Since 0.8.0.
+	// With unreachable, "denied" (403) and "no_response" count only if the proxy keeps failing while others are served. So does "unverified"
+	// (503, or with banned a block page) before the proxy's first page. Servers up to 0.11.0 ignore these three. Other values are ignored.
 	Cause string `json:"cause,omitempty"`
 }
 

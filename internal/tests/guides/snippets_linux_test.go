@@ -44,6 +44,8 @@ var (
 	store     fleet.Store
 	providers map[string]fleet.Provider
 	stopped   chan error
+	leases    lease.Store
+	fetch     func(context.Context, string, string) (int, string, error)
 	s         *service.Service
 
 	_ = []any{tls.Config{}, net.Listen, http.Get, os.Exit, time.Now, gateway.New, health.New, lease.NewMemory, leasehttp.New, proxyclient.New}
