@@ -3,11 +3,13 @@ package ec2
 import (
 	"cmp"
 	"context"
+	"log/slog"
 	"net/http"
 	"sync/atomic"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/aws/middleware"
 	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
 	"github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/credentials"
@@ -30,6 +32,7 @@ const (
 type connector struct {
 	settings settings
 	tracers  trace.TracerProvider
+	logger   *slog.Logger
 	base     aws.HTTPClient
 	account  backend.Account
 	limits   limits
@@ -41,9 +44,10 @@ type connector struct {
 	client *client // signs with keys
 }
 
-func newConnector(s settings, tracers trace.TracerProvider) *connector {
+func newConnector(s settings, tracers trace.TracerProvider, logger *slog.Logger) *connector {
 	c := &connector{
-		settings: s, tracers: tracers, base: awshttp.NewBuildableClient().WithTimeout(requestTime), limits: newLimits(s), turn: make(chan struct{}, 1),
+		settings: s, tracers: tracers, logger: logger,
+		base: awshttp.NewBuildableClient().WithTimeout(requestTime), limits: newLimits(s), turn: make(chan struct{}, 1),
 	}
 	c.account.Connect = func(ctx context.Context) error {
 		_, err := c.connect(ctx)
@@ -108,7 +112,8 @@ func (c *connector) verify(ctx context.Context, keys aws.Credentials) (*client, 
 	fixed.Credentials = credentials.StaticCredentialsProvider{Value: keys}
 	// Retries belong to the reconciler. The SDK would also repeat a launch without capacity, whose status is 500.
 	fixed.Retryer, fixed.RetryMaxAttempts = func() aws.Retryer { return aws.NopRetryer{} }, 0
-	fixed.HTTPClient = &http.Client{Transport: backend.Transport(transport{c.config.HTTPClient}, maxResponse, c.tracers), CheckRedirect: backend.NoRedirect}
+	logged := backend.RequestLog{Next: transport{c.config.HTTPClient}, Logger: c.logger, Action: actionOf, ErrorCode: errorCode}
+	fixed.HTTPClient = &http.Client{Transport: backend.Transport(logged, maxResponse, c.tracers), CheckRedirect: backend.NoRedirect}
 	if c.settings.Endpoint != "" {
 		fixed.BaseEndpoint, fixed.ConfigSources = &c.settings.Endpoint, nil // the environment must not override it
 	}
@@ -130,6 +135,8 @@ func (c *connector) verify(ctx context.Context, keys aws.Credentials) (*client, 
 		terminateInstances: paced(c, c.limits.terminations, api.TerminateInstances),
 	}, nil
 }
+
+func actionOf(r *http.Request) string { return middleware.GetOperationName(r.Context()) }
 
 // transport sends requests with the SDK's HTTP client, which has settings such as AWS_CA_BUNDLE.
 type transport struct{ aws.HTTPClient }

@@ -1,6 +1,8 @@
 package ec2
 
 import (
+	"cmp"
+	"encoding/xml"
 	"errors"
 	"regexp"
 	"strings"
@@ -108,4 +110,14 @@ func credentialsFailure(err error) error {
 // unexpected returns the error for a response that proves nothing, such as the page of a proxy.
 func unexpected() error {
 	return backend.Errorf(provider.ErrTransient, unexpectedResponse, "not a complete response of the AWS API")
+}
+
+// errorCode returns the code in an error response of EC2 or STS, or "".
+func errorCode(body []byte) string {
+	var codes struct {
+		EC2 string `xml:"Errors>Error>Code"`
+		STS string `xml:"Error>Code"`
+	}
+	_ = xml.Unmarshal(body, &codes) // any other body has no code
+	return cmp.Or(codes.EC2, codes.STS)
 }

@@ -37,7 +37,7 @@ func New(env provider.Environment, raw json.RawMessage) (provider.Provider, erro
 	if err != nil {
 		return nil, err
 	}
-	p := &machines{fleet: env.Fleet, settings: s, api: newConnector(s, env.TracerProvider), launches: launches{open: map[place]*launch{}}}
+	p := &machines{fleet: env.Fleet, settings: s, api: newConnector(s, env.TracerProvider, env.Logger), launches: launches{open: map[place]*launch{}}}
 	return provider.WithListCache(p, provider.ListCache{Running: s.scaled(30 * time.Second), Changing: s.scaled(5 * time.Second)}), nil
 }
 

@@ -37,19 +37,20 @@ type client struct {
 	settings settings
 	endpoint string // without a final slash
 	tracers  trace.TracerProvider
+	logger   *slog.Logger
 	base     http.RoundTripper
 
 	opening chan struct{} // holds a token while a call connects
 	opened  *http.Client
 }
 
-func newClient(s settings, tracers trace.TracerProvider) *client {
+func newClient(s settings, tracers trace.TracerProvider, logger *slog.Logger) *client {
 	base := http.DefaultTransport.(*http.Transport).Clone()
 	base.MaxIdleConnsPerHost = 8
 	// Google's auth library reads the same variable, and refuses credentials of another universe.
 	endpoint := cmp.Or(s.Endpoint, "https://compute."+cmp.Or(os.Getenv("GOOGLE_CLOUD_UNIVERSE_DOMAIN"), "googleapis.com"))
 	endpoint = strings.TrimSuffix(endpoint, "/")
-	return &client{settings: s, endpoint: endpoint, tracers: tracers, base: base, opening: make(chan struct{}, 1)}
+	return &client{settings: s, endpoint: endpoint, tracers: tracers, logger: logger, base: base, opening: make(chan struct{}, 1)}
 }
 
 // open returns the authenticated HTTP client, and connects first if necessary. Connecting continues after ctx ends, for the next caller.
@@ -82,7 +83,8 @@ func (c *client) open(ctx context.Context) (*http.Client, error) {
 }
 
 func (c *client) connect() (*http.Client, error) {
-	authorized, err := c.settings.authorized(backend.Transport(c.base, maxAnswer, c.tracers))
+	logged := backend.RequestLog{Next: c.base, Logger: c.logger, ErrorCode: errorCode}
+	authorized, err := c.settings.authorized(backend.Transport(logged, maxAnswer, c.tracers))
 	if err != nil {
 		return nil, err
 	}

@@ -1,7 +1,9 @@
 package gcp
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -349,4 +351,24 @@ func nameConflict(op *computepb.Operation) bool {
 
 func taken(f *computepb.Errors) bool {
 	return f.GetCode() == "RESOURCE_ALREADY_EXISTS" && !aboutDisk(f.GetMessage())
+}
+
+// errorCode returns the code of a refused request, a failed operation or a refused token, or "".
+func errorCode(body []byte) string {
+	var token struct{ Error string }
+	if json.Unmarshal(body, &token) == nil {
+		return token.Error
+	}
+
+	var api struct {
+		Error struct {
+			Status string
+			Errors []struct{ Reason, Code string }
+		}
+	}
+	_ = json.Unmarshal(body, &api) // any other body has no code
+	if all := api.Error.Errors; len(all) > 0 {
+		return cmp.Or(all[0].Reason, all[0].Code)
+	}
+	return api.Error.Status
 }

@@ -53,7 +53,7 @@ func New(env provider.Environment, raw json.RawMessage) (provider.Provider, erro
 	}
 	p := &machines{
 		fleet: env.Fleet, settings: s, oldProject: oldProject, logger: env.Logger,
-		client:  newClient(s, env.TracerProvider),
+		client:  newClient(s, env.TracerProvider, env.Logger),
 		history: history{age: s.delays.Settle / 10},
 	}
 	if p.logger == nil {

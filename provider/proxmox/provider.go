@@ -46,9 +46,10 @@ func New(env provider.Environment, raw json.RawMessage) (provider.Provider, erro
 	}
 	// The server closes a connection after 5 idle seconds, and a POST that meets this is not repeated.
 	base := &http.Transport{TLSClientConfig: trust, TLSHandshakeTimeout: connectTime, MaxIdleConnsPerHost: 8, IdleConnTimeout: 3 * time.Second}
+	logged := backend.RequestLog{Next: base, Logger: env.Logger} // the API has no error codes
 	p := &machines{
 		fleet: env.Fleet, settings: s, logger: cmp.Or(env.Logger, slog.New(slog.DiscardHandler)),
-		http:  &http.Client{Transport: backend.Transport(base, maxResponse, env.TracerProvider), Timeout: requestTime, CheckRedirect: backend.NoRedirect},
+		http:  &http.Client{Transport: backend.Transport(logged, maxResponse, env.TracerProvider), Timeout: requestTime, CheckRedirect: backend.NoRedirect},
 		cache: cache{entries: map[vmid]entry{}},
 	}
 	p.account.Connect = func(ctx context.Context) error {

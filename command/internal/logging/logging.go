@@ -60,9 +60,21 @@ type traced struct{ slog.Handler }
 
 func (t traced) Handle(ctx context.Context, r slog.Record) error {
 	if span := trace.SpanContextFromContext(ctx); span.IsValid() {
-		r.AddAttrs(slog.String("traceID", span.TraceID().String()), slog.String("spanID", span.SpanID().String()))
+		if !hasAttr(r, "traceID") {
+			r.AddAttrs(slog.String("traceID", span.TraceID().String()))
+		}
+		r.AddAttrs(slog.String("spanID", span.SpanID().String()))
 	}
 	return t.Handler.Handle(ctx, r)
+}
+
+func hasAttr(r slog.Record, key string) bool {
+	for a := range r.Attrs {
+		if a.Key == key {
+			return true
+		}
+	}
+	return false
 }
 
 func (t traced) WithAttrs(attrs []slog.Attr) slog.Handler { return traced{t.Handler.WithAttrs(attrs)} }
