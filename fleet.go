@@ -139,6 +139,16 @@ func (f *Fleet) Unreachable(p *proxy.Proxy) (first, last time.Time) {
 	return s.UnreachableSince, s.Last.At
 }
 
+// Tried reports whether this fleet has itself met the failure that the status of p shows. If not,
+// an earlier process has stored it, and the cause may be gone.
+func (f *Fleet) Tried(p *proxy.Proxy) bool {
+	if c, _ := p.Status.Failure(); c.Type != proxy.Healthy {
+		return f.reconciler.Tried(p)
+	}
+	s, _ := f.engine.Snapshot(p.Key.String(), p.Status.Instance.Incarnation)
+	return !s.Last.At.IsZero() && !s.Last.OK
+}
+
 // Leases returns the lease store. It may be called before Run, which fills the store.
 func (f *Fleet) Leases() *lease.Memory { return f.leases }
 

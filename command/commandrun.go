@@ -190,7 +190,10 @@ func (c *commandRun) runFleet(ctx context.Context) error {
 // census also gives the waiting probes the verdicts of earlier runs, as soon as the lists are read.
 func (c *commandRun) census(ctx context.Context) (startup.Census, error) {
 	s := c.service
-	f := startup.Fleet{Started: c.started, Records: s.Store(), Leases: s.Fleet().Leases(), Sources: c.sources, Statuses: s.ProxySources, Pools: s.Pools().List}
+	f := startup.Fleet{
+		Started: c.started, Records: s.Store(), Leases: s.Fleet().Leases(), Tried: s.Fleet().Tried,
+		Sources: c.sources, Statuses: s.ProxySources, Pools: s.Pools().List,
+	}
 	census, err := f.Census(ctx)
 	switch {
 	case err != nil, c.runs == nil:

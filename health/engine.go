@@ -73,8 +73,8 @@ func New(cfg Config) (*Engine, error) {
 func (e *Engine) Events() <-chan string { return e.events.out }
 
 // Set adds or updates a target. A new key or incarnation starts afresh, and its first probe is due now. A seeded one is due at
-// a random time within its interval, so that a restart does not probe the whole fleet at once. A known incarnation keeps its
-// results. If [Target.Validate] fails, Set returns that error and changes nothing.
+// a random time within its interval, so that a restart does not probe the whole fleet at once, but within 30 seconds if it is
+// Unhealthy. A known incarnation keeps its results. If [Target.Validate] fails, Set returns that error and changes nothing.
 func (e *Engine) Set(t Target) error {
 	t = t.withDefaults()
 	if err := t.Validate(); err != nil {

@@ -36,6 +36,10 @@ func (e *entry) abandon() {
 	}
 }
 
+// maxSeededFailure bounds the wait for the first probe of a target that an earlier process has found
+// unhealthy. Operators restart after a repair.
+const maxSeededFailure = 30 * time.Second
+
 // reset starts the entry afresh with a target and its seed.
 func (e *entry) reset(t packedTarget, now time.Time) {
 	e.abandon()
@@ -44,6 +48,9 @@ func (e *entry) reset(t packedTarget, now time.Time) {
 		e.tally.verdict = t.seed
 		e.report = report{verdict: t.seed, sample: newSample(Result{OK: t.seed == Healthy, Latency: t.seedLatency})}
 		e.due = now.Add(rand.N(t.check.Interval))
+	}
+	if t.seed == Unhealthy && t.check.Interval > maxSeededFailure {
+		e.due = now.Add(rand.N(maxSeededFailure))
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 // attemptDue reports whether Create may be called. New inputs, the retry annotation and a restart end the backoff early.
 func attemptDue(f *facts, s proxy.Status) bool {
 	last := s.Instance
-	restarted := provisioned(s).Reason == ReasonPermanentError && last.Planned.Std().Before(f.started.Truncate(time.Second))
+	restarted := provisioned(s).Reason == ReasonPermanentError && last.Planned.Std().Before(f.started)
 	return !f.desired.sameInputs(last) || retryRequested(f) || restarted || !f.now.Before(last.Retry.Std())
 }
 

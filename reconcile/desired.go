@@ -86,7 +86,7 @@ func (r *Reconciler) Compare(ctx context.Context, p *proxy.Proxy, mark string) D
 	if err != nil || p.Deleting || p.Spec.Mode == proxy.External {
 		return Difference{Problem: err}
 	}
-	f := &facts{now: time.Now(), started: r.Started, record: p, desired: r.desiredState(p, in)}
+	f := &facts{now: time.Now(), started: r.ownAttemptsSince(p.Key), record: p, desired: r.desiredState(p, in)}
 	d := Difference{Problem: f.desired.err}
 	if p.Status.Instance.Incarnation != "" {
 		d.Outdated = !f.desired.matches(mark)

@@ -13,7 +13,7 @@ import (
 type facts struct {
 	now       time.Time     // when the pass began
 	observing time.Duration // how long it took to gather the facts
-	started   time.Time     // when the process began
+	started   time.Time     // attempts before then are those of an earlier process
 	intervals Intervals
 	canceled  bool // the context of the pass has ended
 

@@ -617,7 +617,7 @@ func TestBackingOff(t *testing.T) {
 		{
 			name:   "not by one before the attempt",
 			record: failed(time.Minute, time.Hour, ReasonPermanentError),
-			given:  func(w *world) { w.reconciler.Started = t0.Add(-time.Minute).Add(900 * time.Millisecond) },
+			given:  func(w *world) { w.reconciler.Started = t0.Add(-time.Minute).Add(-100 * time.Millisecond) },
 			after:  4 * time.Minute,
 		},
 		{

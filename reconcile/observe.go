@@ -16,7 +16,7 @@ func (r *Reconciler) observe(ctx context.Context, s Snapshot) *facts {
 	p := s.Record
 	prov := r.Providers[providerName(p)]
 	f := &facts{
-		now: time.Now(), started: r.Started, intervals: r.Intervals,
+		now: time.Now(), started: r.ownAttemptsSince(p.Key), intervals: r.Intervals,
 		record: p, inputsErr: s.InputsErr, ended: s.Ended,
 		providerKnown: prov != nil, delays: delaysOf(prov),
 		instanceErr: errNotAsked, fullID: storedFullID(p),

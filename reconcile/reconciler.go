@@ -79,10 +79,11 @@ type Reconciler struct {
 	// Recorder counts passes and changes of phase. Defaults to none.
 	Recorder Recorder
 
-	defaults  sync.Once
-	limiter   rolloutLimiter
-	causes    sync.Map // by proxy.Key: the cause that the Warner received last
-	permitted sync.Map // by proxy.Key: a permission that has not led to an instance yet
+	defaults     sync.Once
+	limiter      rolloutLimiter
+	causes       sync.Map // by proxy.Key: the cause that the Warner received last
+	observations sync.Map // by proxy.Key: the last observation
+	permitted    sync.Map // by proxy.Key: a permission that has not led to an instance yet
 }
 
 func (r *Reconciler) setDefaults() {
@@ -139,6 +140,7 @@ func (r *Reconciler) Pass(ctx context.Context, s Snapshot) Outcome {
 	case errors.Is(s.Err, proxy.ErrNotFound):
 		r.limiter.remove(s.Key)
 		r.causes.Delete(s.Key)
+		r.observations.Delete(s.Key)
 		r.permitted.Delete(s.Key)
 		return Outcome{Result: Result{Gone: true}}
 	case s.Err != nil:
@@ -169,6 +171,7 @@ func (r *Reconciler) pass(ctx context.Context, s Snapshot) Outcome {
 	if writeErr != nil {
 		out.Result, out.Err = Result{}, errors.Join(st.err, writeErr)
 	} else {
+		r.noteObservation(s.Key, st.status.observed)
 		r.reportCondition(ctx, provisioned(s.Record.Status), f, st)
 	}
 	endSpan(ctx, span, out.Err)

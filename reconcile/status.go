@@ -15,8 +15,9 @@ import (
 // status is the next status of a record, which decide builds.
 type status struct {
 	proxy.Status
-	now   time.Time // for transitions of conditions
-	cause string    // of the note on Provisioned; not stored
+	now      time.Time   // for transitions of conditions
+	cause    string      // of the note on Provisioned; not stored
+	observed observation // not stored
 }
 
 // note says why a running instance may differ from its spec.
@@ -32,6 +33,9 @@ func provisioned(s proxy.Status) proxy.Condition {
 
 func (s *status) set(t proxy.ConditionType, value proxy.ConditionStatus, reason, text string) {
 	s.SetCondition(proxy.Condition{Type: t, Status: value, Reason: reason, Message: text, LastTransitionTime: proxy.At(s.now)})
+	if t == proxy.Provisioned || t == proxy.Resolved && value == proxy.False {
+		s.observed = observation{reason, text}
+	}
 }
 
 // setProvisioned records that the proxy is in service, and how healthy it is.

@@ -17,6 +17,8 @@ import (
 // If no proxy works, the error names the most common causes, such as a wrong password. It comes as soon as the first probe of each proxy
 // has failed; an instance that boots gets ten minutes. If ctx ends before a proxy is healthy, the error also wraps that of ctx. After the service has stopped, it
 // is [lease.ErrStopped]. [Config.Logger] gets the progress.
+//
+// A failure that an earlier process has stored counts only once this service has met it too.
 func (s *Service) WaitForProxies(ctx context.Context) error {
 	_, err := startup.Wait(ctx, s.census, func(c startup.Census) { s.cfg.Logger.Info("waiting for proxies", "proxies", c.Progress()) })
 	if errors.Is(err, startup.ErrProbeURL) {
@@ -34,7 +36,10 @@ func (s *Service) census(ctx context.Context) (startup.Census, error) {
 	case s.fleet.Ready(ctx) != nil:
 		return startup.Census{Reading: true}, nil //nolint:nilerr // the records are not read yet
 	}
-	f := startup.Fleet{Started: s.started, Records: s.cfg.Store, Leases: s.fleet.Leases(), Statuses: s.ProxySources, Pools: s.listPools}
+	f := startup.Fleet{
+		Started: s.started, Records: s.cfg.Store, Leases: s.fleet.Leases(), Tried: s.fleet.Tried,
+		Statuses: s.ProxySources, Pools: s.listPools,
+	}
 	if s.sourceStore != nil {
 		sources, err := s.sourceStore.List(ctx)
 		if err != nil {

@@ -31,15 +31,18 @@ type Census struct {
 	// Reading reports whether a source will add proxies, and Pools whether a pool may.
 	Reading, Pools bool
 
-	growing bool // a pool is about to add its first members
+	growing bool // a pool is about to add the first members of its template
 	failed  int
 	reasons causes.Tally
 	sources []string // the problems of lists
 }
 
-// AddProxy counts a proxy of a fleet that has started at a time.
-func (c *Census) AddProxy(p *proxy.Proxy, started time.Time) {
+// AddProxy counts a proxy of a fleet that has started at a time. See [Fleet.Tried] for tried.
+func (c *Census) AddProxy(p *proxy.Proxy, started time.Time, tried func(*proxy.Proxy) bool) {
 	message, final := problem(p, started)
+	if final && !tried(p) {
+		message, final = cmp.Or(message, "unhealthy")+" (in an earlier run)", false
+	}
 	c.add(p, message, final)
 }
 
@@ -57,13 +60,22 @@ func (c *Census) add(p *proxy.Proxy, message string, final bool) {
 func problem(p *proxy.Proxy, started time.Time) (message string, final bool) {
 	c, failing := p.Status.Failure()
 	if !failing {
-		return "", false
+		return limit(p), false
 	}
 	if c.Type != proxy.Healthy {
 		recent := min(time.Since(started), time.Since(c.LastTransitionTime.Std())) < nameGrace
 		return c.Reason + ": " + c.Message, !recent || causes.Of(c.Message) != provider.NameTaken
 	}
 	return c.Message, !stale(p, started) && (p.Spec.Mode == proxy.External || c.Status == proxy.False && !mayBoot(causes.Of(c.Message)))
+}
+
+// limit returns the limit that delays the instance of a proxy, or "".
+func limit(p *proxy.Proxy) string {
+	c, _ := p.Status.Condition(proxy.Provisioned)
+	if c.Reason != proxy.ReasonCreateRefused && c.Reason != proxy.ReasonQuotaExceeded {
+		return ""
+	}
+	return c.Reason + ": " + c.Message
 }
 
 // stale reports whether the health of a proxy may be that which an earlier process has stored. Stored times are whole seconds.
@@ -91,7 +103,11 @@ func (c *Census) AddSource(name string, s listsource.Status) {
 func (c *Census) addPool(p *pool.Pool) {
 	s := p.Status
 	c.Pools = true
-	c.growing = c.growing || s.Replicas == 0 && s.Desired > 0 && !p.Spec.Paused && s.Condition(pool.Limited).Status != proxy.True
+
+	// The members of an earlier template may fail for a mistake that an edit has corrected.
+	edited := 0 < s.ObservedGeneration && s.ObservedGeneration < p.Generation
+	adds := s.Replicas == s.Due && s.Desired > 0 && s.Condition(pool.Limited).Status != proxy.True
+	c.growing = c.growing || !p.Spec.Paused && (edited || adds)
 }
 
 // LacksList reports whether a source has a problem with its list.

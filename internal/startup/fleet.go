@@ -15,6 +15,8 @@ type Fleet struct {
 	Started time.Time
 	Records proxy.Store
 	Leases  *lease.Memory
+	// Tried reports whether this process has met the failure in the status of a proxy.
+	Tried func(*proxy.Proxy) bool
 	// Sources are the declared sources of lists. Statuses has those that the fleet has begun to read.
 	Sources  []proxy.Key
 	Statuses func() map[proxy.Key]listsource.Status
@@ -41,7 +43,7 @@ func (f Fleet) Census(ctx context.Context) (Census, error) {
 		if reason, closed := available.Closed[p.Key.String()]; closed {
 			census.add(p, "byte_limit: "+reason, true)
 		} else {
-			census.AddProxy(p, f.Started)
+			census.AddProxy(p, f.Started, f.Tried)
 		}
 	}
 	return census, err

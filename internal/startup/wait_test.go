@@ -67,7 +67,7 @@ func TestWait(t *testing.T) {
 							p.Status.SetCondition(proxy.Condition{Type: proxy.Healthy, Status: proxy.False, Message: f.failure})
 							p.Status.LastHealthCheckTime = proxy.At(began.Add(f.at))
 						}
-						c.AddProxy(p, began)
+						c.AddProxy(p, began, func(*proxy.Proxy) bool { return true })
 					}
 					return c, nil
 				}, func(c Census) {
