@@ -43,7 +43,11 @@ type Sources struct {
 	ByteLimits func() []traffic.ByteLimit
 	// Unapplied reports whether the latest edit of the documents was refused or could not be stored.
 	Unapplied func() bool
+	// Foreign returns how many instances have the fleet's identity and another owner, by provider.
+	Foreign func() map[string]int
 }
+
+func (s Sources) hasRecords() bool { return s.Listing != nil || s.Proxies != nil }
 
 func (s Sources) records(ctx context.Context) (proxy.Listing, error) {
 	if s.Listing != nil {
@@ -57,7 +61,7 @@ func (s Sources) records(ctx context.Context) (proxy.Listing, error) {
 // the fleet needs the recorders.
 func (m *Metrics) Read(s Sources) error {
 	var all []prometheus.Collector
-	if s.Listing != nil || s.Proxies != nil {
+	if s.hasRecords() {
 		all = append(all, newRecords(s.records))
 	}
 	if s.Leases != nil {
@@ -77,6 +81,9 @@ func (m *Metrics) Read(s Sources) error {
 	}
 	if s.Queued != nil {
 		all = append(all, newQueued(s.Queued, m.Process.known))
+	}
+	if s.Foreign != nil {
+		all = append(all, newForeign(s.Foreign, m.Process.known))
 	}
 	if s.Lists != nil {
 		all = append(all, newLists(s.Lists))
@@ -199,13 +206,23 @@ func (c *census) noteWait(s proxy.Status) {
 // newQueued shows the queue of each provider.
 func newQueued(queued func() map[string]int, known providers) prometheus.Collector {
 	depth := desc("reconcile_queue_depth", "Proxies waiting to be reconciled, by provider.", "provider")
-	return readings{[]*prometheus.Desc{depth}, func(ch chan<- prometheus.Metric) {
-		depths := map[string]int{}
-		for name, n := range queued() {
-			depths[known.label(name)] += n
+	return byProvider(depth, queued, known)
+}
+
+func newForeign(foreign func() map[string]int, known providers) prometheus.Collector {
+	d := desc("foreign_instances", "Instances with this fleetID and another owner, which this fleet never replaces or deletes.", "provider")
+	return byProvider(d, foreign, known)
+}
+
+// byProvider shows counts as a gauge whose only label is the provider.
+func byProvider(d *prometheus.Desc, counts func() map[string]int, known providers) prometheus.Collector {
+	return readings{[]*prometheus.Desc{d}, func(ch chan<- prometheus.Metric) {
+		sums := map[string]int{}
+		for name, n := range counts() {
+			sums[known.label(name)] += n
 		}
-		for label, n := range depths {
-			ch <- gauge(depth, float64(n), label)
+		for label, n := range sums {
+			ch <- gauge(d, float64(n), label)
 		}
 	}}
 }

@@ -151,7 +151,7 @@ func (s *Service) newHandler() (http.Handler, error) {
 	api.Explain, api.Providers = explain(s.fleet, s.cfg.Providers), s.monitor.Results
 	api.Sweeper, api.Held = pausableSweeper{s.collector, &s.changes}, s.collector.heldBack
 	api.Recorder, api.Logger, api.TracerProvider = s.metrics, s.cfg.Logger, s.cfg.TracerProvider
-	api.Warnings = s.warnings
+	api.Warnings = s.Warnings
 	api.ByteLimits, api.ChargeBytes = s.ByteLimits, s.receiveTraffic
 	api.Pools, api.ProxySources = s.listPools, s.ProxySources
 	if api.Name == unnamed {
@@ -180,6 +180,7 @@ func (s *Service) metricSources() metrics.Sources {
 		Checks:    s.monitor.Results,
 
 		ByteLimits: s.ByteLimits,
+		Foreign:    s.inventory.Foreign,
 	}
 	if s.documents.applier != nil || len(s.cfg.Documents.Sources.Files) > 0 {
 		sources.Unapplied = s.documents.unapplied

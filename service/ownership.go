@@ -17,8 +17,8 @@ import (
 type OwnerStore interface {
 	// AmendOwners replaces the text, which is empty at first, by the result of change, and returns nil once that is durable. No other
 	// write may come in between: the store calls change again after a conflict. An error of change leaves the text as it is, and is
-	// returned. The service makes one call at a time and repeats it after any error. An exclusive fleet changes no proxy before a
-	// call has succeeded.
+	// returned. The service makes one call at a time and repeats it after any error. An exclusive fleet changes no proxy before it
+	// has read the text, by a call that leaves it unchanged. A failed write is only a warning.
 	AmendOwners(ctx context.Context, change func(old string) (string, error)) error
 }
 
@@ -69,8 +69,8 @@ func (c Config) ownerStores(guard *panics.Guard) []owners.Store {
 	}}
 }
 
-// holdReconciler pauses the fleet, and returns the part that resumes it. An instance with an owner that is not stored yet could never
-// be deleted after a crash.
+// holdReconciler pauses the fleet, and returns the part that resumes it. Until the owners are read, the fleet would take its own
+// instances for foreign.
 func (s *Service) holdReconciler() (runInventory func(context.Context)) {
 	resume := sync.OnceFunc(s.fleet.Pause())
 	return func(ctx context.Context) { s.inventory.Run(ctx, resume) }

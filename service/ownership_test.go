@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -420,4 +421,54 @@ func TestDownDoesNotWaitForAnUnknownProvider(t *testing.T) {
 		l.down(c)
 		l.has(0)
 	})
+}
+
+// readOnlyOwners can always be read, and written once it works.
+type readOnlyOwners struct{ flakyOwners }
+
+func (o *readOnlyOwners) AmendOwners(ctx context.Context, change func(string) (string, error)) error {
+	if text, err := change(o.text); text == o.text {
+		return err
+	}
+	return o.flakyOwners.AmendOwners(ctx, change)
+}
+
+func TestFleetWorksWhileItsOwnersCannotBeStored(t *testing.T) {
+	inLab(t, func(l *lab) {
+		l.run(l.exclusive("replicas: 4", "replicas: 1"))
+		lost := l.has(1)[0].Marks.Owner()
+		c, store, owners := l.exclusive(), proxy.NewMemory(proxy.MemoryConfig{Fleet: "my-fleet"}), new(readOnlyOwners)
+		_, err := store.Put(l.t.Context(), proxy.Key{Namespace: "default", Name: "one"}, proxy.Declaration{Spec: proxy.Spec{Provider: "lab"}}, "test")
+		l.check(err)
+		c.StateFile, c.Store, c.Owners, c.Documents = "", store, owners, service.Documents{}
+
+		for range 2 { // after a restart, its own instance is not foreign
+			s := l.start(c)
+			l.has(2)
+			l.warns(s, "cannot be stored", true)
+			l.countsForeign(s, 1)
+			l.check(s.Close())
+		}
+
+		c.Adopt = true
+		s := l.start(c)
+		l.countsForeign(s, 0)
+
+		owners.works.Store(true)
+		l.wait(2 * time.Minute)
+		l.warns(s, "cannot be stored", false)
+		if !strings.Contains(owners.text, lost) {
+			t.Errorf("got the owners %q, want %s among them", owners.text, lost)
+		}
+	})
+}
+
+func (l *lab) countsForeign(s *service.Service, want int) {
+	l.t.Helper()
+	w := httptest.NewRecorder()
+	s.MetricsHandler().ServeHTTP(w, httptest.NewRequestWithContext(l.t.Context(), http.MethodGet, "http://localhost/metrics", nil))
+	_, rest, _ := strings.Cut(w.Body.String(), `proxyfleet_foreign_instances{provider="lab"} `)
+	if got, _, _ := strings.Cut(rest, "\n"); got != strconv.Itoa(want) {
+		l.t.Errorf("got %q foreign instances, want %d", got, want)
+	}
 }

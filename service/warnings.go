@@ -11,9 +11,9 @@ import (
 // poolsTimeout bounds the read of the pools for a warning.
 const poolsTimeout = time.Second
 
-// warnings returns the fleet's warnings, followed by the program's own. They omit the problems, which quote the files, because
-// /readyz needs no token.
-func (s *Service) warnings() []string {
+// Warnings returns a sentence for each problem that needs an operator, as /readyz and the status page
+// show them. They quote no file, because /readyz needs no token. The wording may change.
+func (s *Service) Warnings() []string {
 	warnings := slices.Concat(s.byteLimitWarnings(), s.fleet.Warnings(), s.sourceWarnings(), s.inventory.Warnings())
 	if s.documents.unapplied() {
 		warnings = append(warnings, "The latest edit of the documents or lists is not applied; the log of the server has the reason.")

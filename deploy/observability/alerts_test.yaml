@@ -301,6 +301,21 @@ tests:
               summary: 'Garbage collection would delete 7 instances of provider cloud, and needs approval'
               description: 'This usually means that records were lost or restored. proxyfleet gc --dry-run names them; proxyfleet gc --allow cloud --max 7 deletes them.'
       - {eval_time: 20m, alertname: BrakeEngaged, exp_alerts: []}
+  - name: 'ForeignInstances: until they are adopted'
+    interval: 1m
+    input_series:
+      - {series: 'proxyfleet_foreign_instances{job="proxyfleet", instance="a", provider="cloud"}', values: '0x5 3x20 0x10'}
+      - {series: 'proxyfleet_foreign_instances{job="proxyfleet", instance="a", provider="other"}', values: '0x37'}
+    alert_rule_test:
+      - {eval_time: 15m, alertname: ForeignInstances, exp_alerts: []}
+      - eval_time: 22m
+        alertname: ForeignInstances
+        exp_alerts:
+          - exp_labels: {job: proxyfleet, instance: a, provider: cloud, severity: warning}
+            exp_annotations:
+              summary: "3 instances of provider cloud have this fleet's ID and another owner"
+              description: 'They may cost money, and this fleet never deletes them. proxyfleet gc --dry-run --all names them. If their state is gone for good, start once with --adopt. Otherwise see docs/operating/ownership.md.'
+      - {eval_time: 30m, alertname: ForeignInstances, exp_alerts: []}
   - name: 'SweepFailing: no list can be read'
     interval: 1m
     input_series:

@@ -169,6 +169,17 @@ spec:
               This usually means that records were lost or restored. proxyfleet gc --dry-run
               names them; proxyfleet gc --allow {{ $labels.provider }} --max {{ $value }} deletes them.
 
+        - alert: ForeignInstances
+          expr: proxyfleet_foreign_instances > 0
+          for: 15m
+          labels:
+            severity: warning
+          annotations:
+            summary: "{{ $value }} instances of provider {{ $labels.provider }} have this fleet's ID and another owner"
+            description: >-
+              They may cost money, and this fleet never deletes them. proxyfleet gc --dry-run --all names them.
+              If their state is gone for good, start once with --adopt. Otherwise see docs/operating/ownership.md.
+
         - alert: SweepFailing
           expr: >
             sum without (result) (increase(proxyfleet_gc_sweeps_total{result=~"unreadable|records_unreadable"}[1h])) > 0

@@ -21,6 +21,7 @@ const listTimeout = 2 * time.Minute
 type backend struct {
 	cfg       Config
 	name      string
+	saver     *saver
 	table     table
 	adopting  atomic.Bool   // the adoption has yet to succeed
 	waited    chan struct{} // closed by endWait; see Inventory.Listed
@@ -28,9 +29,9 @@ type backend struct {
 	announced sync.Map // the foreign owners that the log has named
 }
 
-func newBackend(c Config, name string) *backend {
+func newBackend(c Config, name string, s *saver) *backend {
 	c.Logger = c.Logger.With("provider", name)
-	b := &backend{cfg: c, name: name, waited: make(chan struct{})}
+	b := &backend{cfg: c, name: name, saver: s, waited: make(chan struct{})}
 	b.endWait = sync.OnceFunc(func() { close(b.waited) })
 	b.adopting.Store(c.Adopt)
 	return b
@@ -103,9 +104,7 @@ func (b *backend) refresh(ctx context.Context) error {
 		return in.Marks.Fleet != b.cfg.Fleet || in.Marks.UID == "" || in.Incarnation == ""
 	})
 	if b.adopting.Load() {
-		if err := b.adopt(ctx, listed); err != nil {
-			return err
-		}
+		b.adopt(ctx, listed)
 	}
 	notable, err := b.notable(ctx, listed)
 	if err != nil {
@@ -116,11 +115,10 @@ func (b *backend) refresh(ctx context.Context) error {
 	return nil
 }
 
-func (b *backend) adopt(ctx context.Context, listed []provider.Instance) error {
+func (b *backend) adopt(ctx context.Context, listed []provider.Instance) {
 	foreign := slices.DeleteFunc(slices.Clone(listed), b.cfg.Ledger.Ownership(b.name).Owns)
-	if err := b.cfg.Ledger.Adopt(ctx, foreign); err != nil {
-		return fmt.Errorf("the adoption cannot be stored: %w", err)
-	}
+	b.cfg.Ledger.Claim(foreign)
+	b.saver.save(ctx)
 	b.adopting.Store(false)
 	for _, in := range foreign {
 		b.cfg.Logger.WarnContext(ctx, "instance adopted", "id", in.ID, "owner", ownerOf(in))
@@ -128,7 +126,6 @@ func (b *backend) adopt(ctx context.Context, listed []provider.Instance) error {
 	if len(foreign) == 0 {
 		b.cfg.Logger.WarnContext(ctx, "there is nothing to adopt: remove --adopt, or a later start takes over the instances of any fleet with this fleetID")
 	}
-	return nil
 }
 
 // notable returns those of the listed instances that the table keeps.

@@ -55,16 +55,18 @@ type Inventory struct {
 	backends map[string]*backend
 	started  chan struct{} // closed by start, once the ledger can tell which instances are foreign
 	start    func()
-	blocked  atomic.Bool // the ledger has failed, and the fleet waits for it
+	blocked  atomic.Bool // the ledger cannot be read, and the fleet waits for it
+	saver    *saver
 }
 
 // New returns an inventory. It calls no provider.
 func New(c Config) *Inventory {
 	v := &Inventory{cfg: c, backends: map[string]*backend{}, started: make(chan struct{})}
+	v.saver = &saver{ledger: c.Ledger, log: c.Logger}
 	v.start = sync.OnceFunc(func() { close(v.started) })
 	for name, p := range c.Providers {
 		if owners.Shared(p) {
-			v.backends[name] = newBackend(c, name)
+			v.backends[name] = newBackend(c, name, v.saver)
 		}
 	}
 	return v
@@ -98,27 +100,34 @@ func (v *Inventory) Run(ctx context.Context, begin func()) {
 			begin()
 		}
 	})
+
+	loaded := false
 	for delay := firstRetry; ctx.Err() == nil; delay = min(2*delay, shortInterval) {
-		err := v.storeOwners(ctx)
-		blocked := err != nil && v.cfg.Ledger.Exclusive()
-		if was := v.blocked.Swap(blocked); blocked && !was && ctx.Err() == nil {
-			v.cfg.Logger.ErrorContext(ctx, "the owners of the fleet cannot be read or stored: proxies are not created, repaired or deleted", "err", err)
+		if !loaded {
+			loaded = v.loadOwners(ctx)
+		} else if v.saver.failed.Load() {
+			v.saver.save(ctx)
 		}
-		if !blocked {
+		if !v.blocked.Load() {
 			follow()
-		}
-		if err == nil {
-			return
 		}
 		pause.For(ctx, delay)
 	}
 }
 
-func (v *Inventory) storeOwners(ctx context.Context) error {
-	if err := v.cfg.Ledger.Load(ctx); err != nil {
-		return err
+// loadOwners reports whether the ledger could be read. If so, it tries to give each store the result.
+func (v *Inventory) loadOwners(ctx context.Context) bool {
+	err := v.cfg.Ledger.Load(ctx)
+	blocked := err != nil && v.cfg.Ledger.Exclusive()
+	if was := v.blocked.Swap(blocked); blocked && !was && ctx.Err() == nil {
+		v.cfg.Logger.ErrorContext(ctx, "the owners of the fleet cannot be read: proxies are not created, repaired or deleted", "err", err)
 	}
-	return v.cfg.Ledger.Save(ctx)
+	if err != nil {
+		return false
+	}
+
+	v.saver.save(ctx)
+	return true
 }
 
 // Listed reports whether the first list of a provider has arrived, or is no longer worth waiting for.
@@ -155,6 +164,20 @@ func (v *Inventory) Unmanaged() []Instance {
 	return slices.DeleteFunc(v.instances(), Instance.managed)
 }
 
+// Foreign counts the instances of other owners, for each provider that can have any.
+func (v *Inventory) Foreign() map[string]int {
+	counts := map[string]int{}
+	for name := range v.backends {
+		counts[name] = 0
+	}
+	for _, in := range v.instances() {
+		if in.Foreign {
+			counts[in.Provider]++
+		}
+	}
+	return counts
+}
+
 func (in Instance) managed() bool { return in.Recorded && !in.Foreign }
 
 // instances returns each instance once, although two providers may share a backend.
@@ -174,8 +197,12 @@ func (v *Inventory) instances() (all []Instance) {
 // Warnings returns a sentence for each problem. They name no instance, because /readyz needs no token.
 func (v *Inventory) Warnings() (warnings []string) {
 	if v.blocked.Load() {
-		return []string{"The owners of the fleet cannot be read or stored: proxies are not created, repaired or deleted. The log of the server has the reason."}
+		return []string{"The owners of the fleet cannot be read: proxies are not created, repaired or deleted. The log of the server has the reason."}
 	}
+	if v.saver.failed.Load() {
+		warnings = append(warnings, "The owners of the fleet cannot be stored: "+unsavedRisk+". The log of the server has the reason.")
+	}
+
 	var foreign, unmarked int
 	for _, in := range v.instances() {
 		if in.Foreign {

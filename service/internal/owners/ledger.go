@@ -61,7 +61,7 @@ func (l *Ledger) Ownership(name string) provider.Ownership {
 	return o
 }
 
-// Exclusive reports whether new instances get an owner. None may then be created before [Ledger.Save] has succeeded.
+// Exclusive reports whether new instances get an owner. None may then be created before [Ledger.Load] has succeeded.
 func (l *Ledger) Exclusive() bool { return l.cfg.Exclusive }
 
 // Load reads the records and the stores, and writes nothing. After an error, the ledger has what it could read.
@@ -118,6 +118,13 @@ func CreateTime(p provider.Provider) time.Duration {
 // Save adds what the ledger holds to each store.
 func (l *Ledger) Save(ctx context.Context) error { return l.Adopt(ctx, nil) }
 
+// Claim is like [Ledger.Adopt], but writes nothing. The claim ends with the process unless it is saved.
+func (l *Ledger) Claim(instances []provider.Instance) {
+	l.changing.Lock()
+	defer l.changing.Unlock()
+	l.add(claimsOn(instances))
+}
+
 // Adopt takes over some instances, and all others of their owners, once each store has confirmed that.
 func (l *Ledger) Adopt(ctx context.Context, instances []provider.Instance) error {
 	l.changing.Lock()
@@ -128,7 +135,9 @@ func (l *Ledger) Adopt(ctx context.Context, instances []provider.Instance) error
 	if all.empty() { // a fleet that was never exclusive writes nothing
 		return nil
 	}
-	for _, amend := range l.cfg.Stores {
+
+	var errs []error
+	for _, amend := range l.cfg.Stores { // a store that fails must not keep the copy from the others
 		err := amend(ctx, func(text string) (string, error) {
 			stored, err := parse(text) // an overlapping leader may have written
 			if err != nil {
@@ -137,9 +146,10 @@ func (l *Ledger) Adopt(ctx context.Context, instances []provider.Instance) error
 			all = all.merge(stored)
 			return all.format()
 		})
-		if err != nil {
-			return err
-		}
+		errs = append(errs, err)
+	}
+	if err := errors.Join(errs...); err != nil {
+		return err
 	}
 	l.claims.Store(&all)
 	return nil
