@@ -145,9 +145,9 @@ func (r *replica) leaderless() bool {
 	return address == "" && !self
 }
 
-// warnings adds a lapsed term to those of the process. A Lease that is free is about to be taken, and no problem.
+// warnings adds a lapsed term to those of process and store. A Lease that is free is about to be taken, and no problem.
 func (r *replica) warnings() []string {
-	warnings := r.process.warnings()
+	warnings := slices.Concat(r.process.warnings(), r.cluster.Store.Warnings())
 	if _, tenure, _ := r.cluster.Elector.LastLeader(); tenure != "" && r.leaderless() {
 		warnings = append(warnings, "The leader's term has ended, and no successor is known: proxies are not created, repaired or deleted. Check the Kubernetes API server.")
 	}

@@ -104,6 +104,7 @@ func (m *inMemory) CatchUp(ctx context.Context) error {
 
 func (m *inMemory) Run(ctx context.Context) error { <-ctx.Done(); return nil }
 func (m *inMemory) Repair(context.Context)        {}
+func (*inMemory) Warnings() []string              { return nil }
 func (m *inMemory) Restricted() bool              { return m.restricted }
 
 func (m *inMemory) Ready() error {

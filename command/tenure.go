@@ -76,6 +76,9 @@ func (t *tenure) work(term context.Context) {
 	if t.awaitService(term) {
 		t.unpause()
 		t.unpause = nil
+		if warn := t.replica.cluster.Warn; warn != nil {
+			publishWarnings(term, t.service.Warnings, warn)
+		}
 	}
 	<-term.Done()
 }

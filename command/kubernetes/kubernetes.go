@@ -51,6 +51,7 @@ func (m *mode) newCluster(r clustermode.Replica, where location, fleet string) (
 		return c, err
 	}
 	c.Store, c.Pools, c.ProxySources = store, store.PoolsFor(r.Providers...), store.ProxySources()
+	c.Warn = func(message string) { store.WarnFleet(proxy.Key{Namespace: own, Name: m.electionID}, message) }
 	if m.namespace == "" { // ProviderHealth objects are cluster-scoped
 		c.Checks, err = controller.NewHealthWriter(controller.HealthConfig{REST: where.rest, Types: r.CheckedProviders, Fleet: c.Fleet, Logger: r.Logger})
 		if err != nil {

@@ -70,6 +70,8 @@ type Cluster struct {
 	Handover Handover
 	// Checks publishes the results of provider checks. It is nil if the cluster has no place for them.
 	Checks Checks
+	// Warn shows a warning of the fleet in the cluster, for about an hour. It does not block, and may be nil.
+	Warn func(message string)
 	// AllowRestrictedGC permits garbage collection although Store is restricted.
 	AllowRestrictedGC bool
 }
@@ -89,6 +91,8 @@ type Store interface {
 	Repair(ctx context.Context)
 	// Restricted reports whether the store shows only some of the fleet's records.
 	Restricted() bool
+	// Warnings returns a sentence for each problem with the objects. It sends no request.
+	Warnings() []string
 }
 
 // Elector is a [fleet.Elector] that knows of earlier terms.
