@@ -152,6 +152,8 @@ type Marks struct {
 	// UID is that of the proxy.
 	UID string
 	// Hash identifies the inputs from which the instance was created, and may name an owner; see [Ownership].
+	// It has 52 characters with an owner, and may grow to 63. The fleet never deletes an instance
+	// whose owner is cut off.
 	Hash string
 }
 

@@ -98,7 +98,7 @@ func (b *bench) request() provider.Request {
 	r := b.Request()
 	uid := fmt.Sprintf("uid-%d", b.requests)
 	r.Name = provider.Name(ours, uid)
-	r.Marks = provider.Marks{Fleet: ours, UID: uid, Hash: "v1-0123456789abcdef"}
+	r.Marks = provider.Marks{Fleet: ours, UID: uid, Hash: ownedHash}
 	r.Token = b.token()
 	b.secrets = append(b.secrets, r.CloudInit, r.Credentials.Username, r.Credentials.Password, pair(r.Credentials))
 	return r
@@ -388,3 +388,9 @@ func (b *bench) ends(op string, call func() error) error {
 		return nil
 	}
 }
+
+// The hash marks that fleets write, with and without an owner.
+const (
+	ownedHash = "v2-0123456789abcdef0123456789abcdef-5f0c9a7e41b2d863"
+	plainHash = "v1-fedcba9876543210fedcba9876543210"
+)

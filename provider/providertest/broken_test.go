@@ -124,6 +124,12 @@ var brokenProviders = []struct {
 			return p.Provider.Create(ctx, r)
 		}
 	}},
+	{"a hash that is cut", "create", func(p *broken) {
+		p.create = func(ctx context.Context, r provider.Request) (provider.Instance, error) {
+			r.Marks.Hash = r.Marks.Hash[:min(len(r.Marks.Hash), 51)]
+			return p.Provider.Create(ctx, r)
+		}
+	}},
 	{"Running without a host", "create", func(p *broken) {
 		p.get = func(ctx context.Context, ref provider.Ref) (provider.Instance, error) {
 			in, err := p.Provider.Get(ctx, ref)

@@ -65,7 +65,7 @@ func createMeetsOtherHash(b *bench) {
 	r := b.request()
 	in := b.mustCreate(r)
 	edited := b.again(r)
-	edited.Marks.Hash = "v1-fedcba9876543210"
+	edited.Marks.Hash = plainHash
 	met, err := b.create(edited)
 	if err != nil {
 		b.Fatalf("Create of an instance that is there with another hash: %v", err)
