@@ -14,8 +14,11 @@ import (
 // Repeating the same Create is always safe, because it returns an existing instance. Forgetting the ID needs a settled answer: a
 // Create that took effect later would leak an instance. Before that, NotFound for a known incarnation may be a stale read, unless
 // the provider has announced its end.
+//
+// An intent of a former owner must settle too. A new intent would erase the proof that its instance
+// is the fleet's own.
 func decideAbsent(f *facts, s *status) step {
-	if f.sameID() && !existed(f) {
+	if f.sameID() && !existed(f) && !f.formerIntent {
 		return decideRetry(f, s)
 	}
 	if f.settled() {

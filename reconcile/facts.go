@@ -27,6 +27,7 @@ type facts struct {
 	instanceErr   error             // their error, or errNotAsked
 	foreign       bool              // the instance has another owner; without an answer, the one in the status has
 	heldForeign   bool              // the instance in the status has another owner
+	formerIntent  bool              // the status awaits an instance with an owner that the fleet no longer has
 	ended         bool              // see Snapshot.Ended
 	fullID        string            // the value for proxy.InstanceIDAnnotation
 

@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -55,6 +56,71 @@ func TestAForeignInstanceNeedsProof(t *testing.T) {
 					t.Errorf("calls: %s; error %v", calls, err)
 				}
 			})
+		})
+	}
+}
+
+func TestRecordKeepsItsInstanceWhenTheOwnerChanges(t *testing.T) {
+	const ours, other = "0123456789abcdef", "fedcba9876543210"
+	for name, c := range map[string]struct {
+		recorded, marked, owner string        // the owners in the record, on the instance and of the fleet
+		incarnation             string        // in the record; the instance has "this"
+		created                 time.Duration // after the intent
+		deleted                 bool
+	}{
+		"set":                         {"", "", ours, "this", 0, true},
+		"dropped":                     {ours, ours, "", "this", 0, true},
+		"changed":                     {ours, ours, other, "this", 0, true},
+		"set during a create":         {"", "", ours, "", time.Second, true},
+		"dropped during a create":     {ours, ours, "", "", time.Second, true},
+		"found without an owner":      {mark.UnknownOwner, "", ours, "this", 0, false},
+		"found with an owner":         {mark.UnknownOwner, other, "", "this", 0, false},
+		"found by release 0.10.0":     {"", other, ours, "this", 0, false},
+		"replaced by another fleet":   {"", "", ours, "former", 0, false},
+		"older than the create":       {"", "", ours, "", -time.Hour, false},
+		"newer than the create":       {"", "", ours, "", 30 * time.Minute, false},
+		"the create of another fleet": {ours, other, "", "", time.Second, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				record, in := planned(time.Hour), there(provider.Running, "this")
+				known := &record.Status.Instance
+				known.Incarnation = c.incarnation
+				known.Hash = mark.WithOwner(known.Hash, c.recorded)
+				in.Marks.Hash = mark.WithOwner(in.Marks.Hash, c.marked)
+				in.Created = known.Planned.Std().Add(c.created)
+				w := newWorld(t, record)
+				w.reconciler.Ownership = func(string) provider.Ownership { return provider.Ownership{Owner: c.owner} }
+				has(in)(w)
+
+				_, before := w.reconcile()
+				deletion := w.store.Delete(t.Context(), one)
+				_, after := w.reconcile()
+				if err := errors.Join(before, deletion, after); err != nil {
+					t.Fatal(err)
+				}
+				if got := strings.Contains(strings.Join(w.journal.Take(), ", "), "delete"); got != c.deleted {
+					t.Errorf("deleted: got %v, want %v", got, c.deleted)
+				}
+			})
+		})
+	}
+}
+
+func TestCreateOfAFormerOwnerSettlesBeforeTheNext(t *testing.T) {
+	for ago, want := range map[time.Duration]int{time.Minute: 0, time.Hour: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, planned(ago))
+			w.reconciler.Ownership = func(string) provider.Ownership { return provider.Ownership{Owner: "0123456789abcdef"} }
+			all(getFails(provider.ErrNotFound), createAnswers(provider.Instance{}, provider.ErrTransient))(w)
+			for range 2 {
+				if _, err := w.reconcile(); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if got := len(w.cloud.requests); got != want {
+				t.Errorf("%v after the intent: got %d creates, want %d", ago, got, want)
+			}
 		})
 	}
 }

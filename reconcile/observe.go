@@ -66,20 +66,6 @@ func (r *Reconciler) observeInstance(ctx context.Context, f *facts, prov provide
 	}
 }
 
-// observeOwner finds out whether the instance in the status, and the newest one that is known, are foreign.
-func (r *Reconciler) observeOwner(f *facts) {
-	known := f.record.Status.Instance
-	foreign := func(in provider.Instance) bool {
-		return known.ID != "" && in.Incarnation != "" && !r.Ownership(providerName(f.record)).Owns(in)
-	}
-	f.heldForeign = foreign(provider.Instance{ID: known.FullID(), Incarnation: known.Incarnation,
-		Marks: provider.Marks{Fleet: r.Fleet, UID: f.record.UID, Hash: known.Hash}})
-	f.foreign = f.heldForeign
-	if f.instanceErr == nil {
-		f.foreign = foreign(f.instance)
-	}
-}
-
 // unusedID reports whether the first Create for an ID has certainly created nothing, and Get cannot ask about that ID either, as in a
 // zone or account that does not exist. The proof of its absence would never come. An ID that Get can ask about stays, because it may
 // have an instance from before the record.

@@ -62,6 +62,10 @@ func Owner(mark string) string {
 	return owner
 }
 
+// Claims reports whether the mark in a record says that its instance is the fleet's own. A mark of
+// an unknown form says nothing, because it cannot take UnknownOwner.
+func Claims(mark string) bool { return WithOwner(mark, UnknownOwner) != mark }
+
 func isHex(text string, digits int) bool {
 	return len(text) == digits && strings.Trim(text, "0123456789abcdef") == ""
 }
