@@ -144,6 +144,34 @@ func TestPoolWithoutSparePlacePrefersAZoneThatWorks(t *testing.T) {
 	}
 }
 
+func TestFullPoolFillsWhicheverZoneFails(t *testing.T) {
+	for _, zone := range []string{"a", "b"} {
+		run(t, inZones(4, 4), func(w *world) {
+			took := 2 * time.Minute
+			for ; w.offered() < 4 && took < time.Hour; took += time.Second {
+				w.wait(time.Second)
+			}
+			t.Logf("zone %s: %v", zone, took)
+			if took > 7*time.Minute {
+				t.Errorf("zone %s fails: the pool is full after %v, want at most 7m", zone, took)
+			}
+			w.has(4, 4, 0)
+		}, cloudWith(troubles{failsCreates: []string{zone}}))
+	}
+}
+
+func TestFullPoolKeepsItsBudgetInAnOutageOfTheProvider(t *testing.T) {
+	testenv.Simulation(t)
+	run(t, inZones(1, 4), func(w *world) {
+		w.cause(troubles{failsCreates: []string{"a", "b"}})
+		w.scale(4)
+		w.wait(40 * time.Minute)
+		w.cause(troubles{})
+		w.wait(10 * time.Minute)
+		w.has(4, 4, 0)
+	}, cloudWith(troubles{}))
+}
+
 func TestBrokenTemplateCostsOneMachineInAnOutage(t *testing.T) {
 	for _, zones := range [][]string{{"a"}, {"a", "b"}} {
 		spec := inZones(4, 8)
