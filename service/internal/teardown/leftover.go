@@ -43,7 +43,8 @@ func (t *Teardown) leftovers(ctx context.Context, records []*proxy.Proxy) error 
 	ctx, cancel := context.WithTimeout(ctx, listTimeout)
 	defer cancel()
 	var errs []error
-	var foreign, unrecorded []string
+	var foreign []string
+	unrecorded := map[bool][]string{} // by whether they have an owner
 	for _, l := range t.listAll(ctx) {
 		if l.err != nil {
 			errs = append(errs, fmt.Errorf("provider %q may have further instances; run down again when it answers: %w", l.provider, l.err))
@@ -54,7 +55,8 @@ func (t *Teardown) leftovers(ctx context.Context, records []*proxy.Proxy) error 
 			case !t.Ledger.Ownership(l.provider).Owns(in):
 				foreign = append(foreign, line)
 			case !p.holds(in.Marks.UID, in): // also if it is Terminating, because it may only be stopping
-				unrecorded = append(unrecorded, line)
+				marked := in.Marks.Owner() != ""
+				unrecorded[marked] = append(unrecorded[marked], line)
 			case in.State != provider.Terminating && slices.ContainsFunc(p.records[in.Marks.UID], t.deletable):
 				if err := p.Delete(ctx, refOf(in)); err != nil {
 					errs = append(errs, fmt.Errorf("provider %q still lists %s: %w", l.provider, in.ID, err))
@@ -66,7 +68,9 @@ func (t *Teardown) leftovers(ctx context.Context, records []*proxy.Proxy) error 
 	running := fmt.Sprintf("these instances have the fleetID %q, and keep running, because they", t.Fleet.Fleet)
 	return errors.Join(errors.Join(errs...),
 		report(running+" have another owner", foreign, remedy),
-		report(running+" are not in "+t.Records, unrecorded, remedy))
+		report(running+" are not in "+t.Records, unrecorded[false], remedy),
+		report(running+" are not in "+t.Records+", although they are marked with this fleet's owner", unrecorded[true],
+			"this state is probably a backup or a standby's: run down with the newest state file, or with --adopt if no server uses them"))
 }
 
 // report returns an error with a line for each instance, or nil if there is none.
