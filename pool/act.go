@@ -105,6 +105,7 @@ func (c *Controller) uncountRefusal(ctx context.Context, key proxy.Key) {
 }
 
 func (c *Controller) add(ctx context.Context, f *facts, s *state, at placement, takenBack bool) error {
+	c.recovery.release(proxy.Key{Namespace: f.pool.Namespace, Name: at.name})
 	want := f.spec.memberSpec(f.pool.Name, at.zone)
 	return c.declare(ctx, f, s, at.name, want, want, takenBack)
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/proxyfleet/fleet/internal/admission"
 	"github.com/proxyfleet/fleet/internal/text/message"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -121,7 +122,13 @@ func (m *member) awaitsBudget() bool {
 
 // PermitCreate is the function of that name for the fleet's configuration. It stores a create in the budget of the proxy's pool, or
 // returns why that allows none. It refuses members that are draining, permits all proxies without a pool, and may be called concurrently.
+// While the pool looks for existing instances after a start, it returns an error that makes the fleet
+// ask again.
 func (c *Controller) PermitCreate(ctx context.Context, member *proxy.Proxy) (refusal string, err error) {
+	if c.postpones(member) {
+		return "", admission.ErrUndecided
+	}
+
 	create := pendingCreate{pool: poolOf(member), member: member.Key, uid: member.UID, former: member.Status.Instance.Incarnation}
 	refusal, err = c.permit(ctx, member, func(s *Status, uid string, now time.Time) {
 		s.countCreate(uid, now)

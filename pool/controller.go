@@ -54,6 +54,8 @@ type Controller struct {
 	passes  sync.WaitGroup
 	locks   statusLocks
 	pending pendingCreates
+
+	recovery recovery
 }
 
 // state is what the controller remembers of a pool between passes. A successor does without it.
@@ -168,6 +170,7 @@ func (c *Controller) pass(ctx context.Context, p *Pool, s *state, r requests) er
 		}
 		d = decide(f)
 	}
+	c.recovery.notePass(p.Key, &d)
 	return c.act(ctx, f, d, s)
 }
 

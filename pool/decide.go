@@ -14,6 +14,7 @@ type decision struct {
 	takenBack             map[string]bool // the names in create that have an instance
 	update, drain, delete []*member
 	remove                bool // the pool itself
+	recovering            bool // stored members may have to yield, so their creates wait
 }
 
 // placement is a new member.
@@ -51,6 +52,7 @@ func decide(f *facts) decision {
 		p.status.Desired = min(max(int(*f.spec.Replicas), f.need.members), int(f.spec.MaxInstances))
 		p.deleteDrained()
 		p.releaseForeign()
+		p.yield()
 		p.markDead()
 		p.surveyZones()
 		p.markBanned()

@@ -84,7 +84,11 @@
 // With an [Inventory], a pool takes back an instance that has no record, has the name of a member and matches the template, in place
 // of one that it would create. It is replaced if it accepts no connections for two minutes. Garbage collection deletes the others.
 //
-// A foreign instance is used likewise, but never deleted:
+// The state may be old. So for 15 minutes after a start, a stored member whose instance is gone
+// yields its place to such an instance, unless that is foreign or the pool is paused. The member's
+// create waits for the first list and for this decision, at most 30 s.
+//
+// A pool that lacks members uses a foreign instance too, but never deletes it:
 //
 //   - If it stops, lacks an edit or is due, its member leaves, and successors skip its name. Until a restart, the pool does not take
 //     back one that was drained, banned, unreachable or too old.

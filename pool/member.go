@@ -28,6 +28,7 @@ type member struct {
 	failure     failure // of its creates
 	unreachable period
 	listed      Instance // zero unless the inventory has its instance
+	held        bool     // its create waits; see recovery
 
 	// decide sets these in its copy.
 	due     string    // why it is to be replaced, or ""
@@ -50,6 +51,7 @@ const (
 	causeZone        = "zone"
 	causeUnreachable = "unreachable"
 	causeOwner       = "owner"
+	causeSuperseded  = "superseded"
 	causeAnnotation  = "annotation"
 )
 

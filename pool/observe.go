@@ -153,6 +153,7 @@ func (c *Controller) readMembers(ctx context.Context, f *facts, s *state) ([]mem
 		m := &members[i]
 		m.load, m.watched = load, s.watched[m.UID] || !m.Draining()
 		watched[m.UID] = m.watched
+		m.held = c.recovery.holds(m.Key)
 		if c.cfg.Unreachable != nil {
 			m.unreachable.first, m.unreachable.last = c.cfg.Unreachable(m.Proxy)
 		}

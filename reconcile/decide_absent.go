@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/proxyfleet/fleet/internal/admission"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -92,6 +93,8 @@ func decideCreate(f *facts, s *status) step {
 	case errors.As(f.permitErr, new(refusedError)):
 		s.setNotProvisioned(ReasonCreateRefused, f.permitErr.Error())
 		return wait(f.intervals.DriftPoll)
+	case errors.Is(f.permitErr, admission.ErrUndecided):
+		return wait(f.intervals.Requeue)
 	case f.permitErr != nil:
 		return fail(f.permitErr)
 	}
