@@ -1,6 +1,7 @@
 package pool_test
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -9,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/proxyfleet/fleet/gc"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/pool"
@@ -27,7 +29,7 @@ func TestExclusiveWalk(t *testing.T) {
 }
 
 // An exclusive pool lives alone for a while, so that its members have other names than a new pool would choose. Then its manifest
-// runs with an empty state: beside it, in its place, or in its place with an adoption.
+// runs with an empty state: beside it, in its place, or in its place with an adoption. At last, one fleet returns to an old state.
 func walkExclusive(t *testing.T, from, to uint64) {
 	for seed := from; seed < to; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -60,6 +62,8 @@ func walkExclusive(t *testing.T, from, to uint64) {
 					second.churn()
 				}
 				wander(r, 25, fleets...)
+				comeToRest(fleets...)
+				fleets[r.IntN(len(fleets))].returnToOldState(r)
 				comeToRest(fleets...)
 			}, (*world).beExclusive)
 		})
@@ -126,6 +130,48 @@ func (w *world) churn() {
 	}
 }
 
+// returnToOldState replaces some members, and then starts with the records from before, with a crash
+// on the way.
+func (w *world) returnToOldState(r *rand.Rand) {
+	var backup []proxy.Record
+	for _, p := range must(w.records.List(w.Context())) {
+		backup = append(backup, proxy.Record{Proxy: *p, Source: w.pool().MemberSource()})
+		if r.IntN(4) > 0 {
+			must(proxy.Update(w.Context(), w.records, p.Key, w.records.UpdateMeta, func(p *proxy.Proxy) error {
+				p.Annotations[proxy.DrainAnnotation] = "true"
+				return nil
+			}))
+		}
+	}
+	w.wait(5 * time.Minute)
+
+	w.kill()
+	w.records = proxy.NewMemory(proxy.MemoryConfig{Fleet: "test", Secrets: w.secrets, Records: backup})
+	w.restored = true
+	w.lead()
+	w.wait(time.Duration(r.IntN(6000)) * time.Millisecond)
+	w.kill()
+	w.lead()
+}
+
+// audit checks that every running instance is in use, being deleted, or counted in a metric that has
+// an alert: proxyfleet_foreign_instances or proxyfleet_gc_held_instances.
+func (w *world) audit() {
+	held := map[string]gc.Held{}
+	for uid, h := range must(w.records.Live(w.Context())) {
+		held[uid] = gc.Held{Deleting: h.Deleting, Provider: h.Instance.Provider, ID: h.Instance.FullID(), Incarnation: h.Instance.Incarnation}
+	}
+	sweeper := must(gc.New(gc.Config{Fleet: "test", Ownership: w.ownership,
+		Providers: map[string]provider.Provider{"lab": w.backend.Open("test")},
+		Live:      func(context.Context) (map[string]gc.Held, error) { return held, nil }}))
+
+	for _, v := range must(sweeper.Plan(w.Context())).Providers[0].Instances {
+		if v.Action == gc.Keep && v.Reason != gc.Live && v.Reason != gc.OtherOwner {
+			w.Errorf("owner %s keeps %s unnoticed, as %s", w.owner, v.Incarnation, v.Reason)
+		}
+	}
+}
+
 func wander(r *rand.Rand, steps int, fleets ...*world) {
 	for range steps {
 		w := fleets[r.IntN(len(fleets))]
@@ -183,6 +229,10 @@ func comeToRest(fleets ...*world) {
 	fleets[0].equal("changes at rest", changes()-before, 0)
 	for _, w := range fleets {
 		w.fullOrBlocked()
+		w.audit()
+		if w.restored && w.usesForeign() { // the old state may have it in place of an instance of its own
+			continue
+		}
 		held := must(w.records.Live(w.Context()))
 		w.locked(func() {
 			for _, in := range w.own() {
@@ -202,4 +252,15 @@ func (w *world) fullOrBlocked() {
 	if !full && !blocked {
 		w.Errorf("owner %s offers %d of %q, %d are due; Limited is %s: %q; the pool %s", w.owner, w.offered(), w.names(), s.Due, limit.Reason, limit.Message, s.Next)
 	}
+}
+
+// usesForeign reports whether a member has an instance of another world.
+func (w *world) usesForeign() (uses bool) {
+	for _, p := range must(w.records.List(w.Context())) {
+		w.locked(func() {
+			by := w.creators[p.Status.Instance.Incarnation]
+			uses = uses || by != nil && by != w && !slices.Contains(w.adopted, by)
+		})
+	}
+	return uses
 }

@@ -54,6 +54,7 @@ type world struct {
 	otherPlaces int    // maxInstances of further pools
 	owner       string // of an exclusive fleet, which also has an inventory
 	adopted     []*world
+	restored    bool // it has returned to an old state
 	alone       bool // no other world creates instances any more, so MaxInstances bounds the foreign ones too
 
 	// ground.mu guards the rest.

@@ -34,6 +34,7 @@ type setting struct {
 	mixed   bool   // some of these are of release 0.2.0; otherwise operators drop annotations
 	rival   string // a second installation beside an exclusive one: "exclusive", or "plain" if it has no owner
 	loses   bool   // the first installation is exclusive, and loses its state at times
+	reverts bool   // the first installation returns to an old state at times
 	brief   bool   // proxies are often deleted before their creates have settled
 }
 
@@ -61,6 +62,7 @@ type history struct {
 	next    map[proxy.Key]*due // in the quiet end
 
 	self     *installation
+	backup   *backup
 	other    *history // the rival, in the same world and with the same tally
 	killed   func(*thread, *inst)
 	collects bool // it has garbage collection
@@ -76,6 +78,7 @@ type due struct {
 // begin makes a world and an empty store.
 func begin(seed uint64, s setting, hasher *reconcile.Hasher) *history {
 	rng := rand.New(rand.NewPCG(seed, 7))
+	s.reverts = s.shared() && seed%2 == 1 // a restore excuses earlier orphans, so half have none
 	h := newSide(s, newWorld(rng, s.nature), tally{}, hasher, s.shared())
 	if s.rival != "" {
 		h.other = newSide(s, h.world, h.tally, hasher, s.rival == "exclusive")
@@ -126,6 +129,9 @@ func (h *history) wander(trace func(string, ...any)) {
 	for range h.steps {
 		if h.loses {
 			h.mishap()
+		}
+		if h.reverts {
+			h.backUpOrRestore()
 		}
 		if h.other != nil && h.rng.IntN(2) == 0 {
 			h.other.step()

@@ -77,6 +77,49 @@ func (h *history) loseState() {
 	h.start()
 }
 
+// backup is a copy of a state.
+type backup struct {
+	of      *installation
+	adopted []*installation
+	records []proxy.Record
+}
+
+func (h *history) backUpOrRestore() {
+	switch x := h.rng.IntN(400); {
+	case x < 2:
+		h.backup = &backup{of: h.self, adopted: h.self.adopted}
+		for _, k := range h.keys {
+			if p := h.store.now(k); p != nil {
+				h.backup.records = append(h.backup.records, proxy.Record{Proxy: *p, Source: "walk"})
+			}
+		}
+	case x == 2 && h.backup != nil:
+		h.restore(h.backup)
+	}
+}
+
+// restore starts again with an old state. It owns what its owners have created since, but has no
+// records of it, so the judge takes it for a new installation that has adopted those instances.
+func (h *history) restore(b *backup) {
+	h.stop()
+	owners := append(slices.Clone(b.adopted), b.of)
+	h.self = &installation{mark: b.of.mark, lost: append(slices.Clone(h.self.lost), h.self)}
+	for _, n := range h.self.lost {
+		if slices.ContainsFunc(owners, func(o *installation) bool { return o.mark == n.mark }) {
+			h.self.adopted = append(h.self.adopted, n)
+		}
+	}
+
+	h.emptyStore()
+	h.store.Memory = proxy.NewMemory(proxy.MemoryConfig{Fleet: fleetID, Secrets: h.secrets, Records: b.records})
+	clear(h.store.past)
+	for _, k := range h.keys {
+		h.store.note(k)
+	}
+	h.log("old state restored")
+	h.start()
+}
+
 func (h *history) adopt() {
 	h.self.adopted = h.self.lost
 	h.log("adopted %d owners", len(h.self.adopted))

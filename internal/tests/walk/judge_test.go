@@ -22,6 +22,7 @@ const (
 	inherited   = "inherited"   // a proxy is Ready by the verdict on another instance
 	crowded     = "crowded"     // more proxies out of service at once than the pace allows
 	trespassed  = "trespassed"  // deletion of an instance of another installation
+	unnoticed   = "unnoticed"   // at the end a running instance that is not in use, not collected and in no metric
 	creates     = "creates"     // all instances made; no flaw
 )
 
@@ -153,6 +154,10 @@ func (h *history) keeps(p *proxy.Proxy, in proxy.Inputs, unresolved bool, i *ins
 
 // verdict checks the final state.
 func (h *history) verdict() {
+	if h.shared() {
+		h.audit()
+	}
+
 	good := map[proxy.Key]int{}
 	for _, i := range h.world.insts {
 		if !h.answersFor(i) || h.abandoned(i) {

@@ -231,9 +231,7 @@ func (d *sweepRelay) live(ctx context.Context) (held map[string]gc.Held, err err
 		return d.fake.call(ctx, "live", func() error {
 			held = map[string]gc.Held{}
 			for uid, p := range d.records() {
-				h := proxy.HeldBy(p)
-				held[uid] = gc.Held{Key: h.Key.String(), External: h.Mode == proxy.External, Deleting: h.Deleting,
-					Provider: h.Instance.Provider, ID: h.Instance.FullID(), Incarnation: h.Instance.Incarnation}
+				held[uid] = heldBy(p)
 			}
 			d.t.known = knowledge{record: &proxy.Proxy{}}
 			d.known[d.t.known.record] = d.alive()
