@@ -129,3 +129,13 @@ func (r Refusals) Cluster(after int, d Threshold) (first int) {
 	}
 	return first
 }
+
+// ChanceOfComingLast returns the probability that a site which refuses at random has served a number
+// of attempts before a sample, and has all its refusals within the sample. This is Fisher's exact test.
+func (s Sample) ChanceOfComingLast(served int) float64 {
+	p := 1.0
+	for i := range min(s.Refusals, s.Attempts) {
+		p *= float64(s.Attempts-i) / float64(served+s.Attempts-i)
+	}
+	return p
+}

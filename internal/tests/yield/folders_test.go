@@ -55,6 +55,12 @@ func bursts() (all []named) {
 			all = append(all, named{fmt.Sprintf("burst-%s-w%d", name, workers), goal{percent: 98, allowed: c.job, mayLose: true}, c})
 		}
 	}
+	for _, workers := range []int{4, 8, 16} {
+		all = append(all, named{fmt.Sprint("burst-small-w", workers), goal{percent: 100, allowed: 1000, refusals: 60}, crawl{
+			answers: perSecond(1).refusedBy(refuse(429).after(80 * time.Millisecond)).behaviour(), exits: near[:5], think: 80 * time.Millisecond,
+			workers: workers, once: true, job: 1000, timeout: 300, length: 600,
+		}})
+	}
 	return all
 }
 

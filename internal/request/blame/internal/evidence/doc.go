@@ -33,8 +33,8 @@
 //
 //	from            to              when
 //	NoLimit         LimitSuspected  a rule concludes SiteLimit
-//	any             LimitProven     that cluster ends a large burst: after 32 attempts without a
-//	                                refusal, over a third are refused, at least 6 in all, at two or
+//	any             LimitProven     that cluster ends a burst: after significantly many pages in a
+//	                                row, over a third are refused, at least 6 in all, at two or
 //	                                more addresses, beginning with a 429 or 503
 //	LimitSuspected  LimitProven     refusals have become significantly rarer since the slowdown,
 //	                                and at most 16 have followed it
