@@ -32,6 +32,7 @@ func (s *Site) ClearURL(url Digest) (cleared []*Refusal) {
 // count as further refusals. An earlier refusal that is blamed on its address has another cause,
 // and does not make the new refusal a repeat. TestBadURLs needs this rule.
 func (s *Site) noteRepeats(r *Refusal) {
+	r.shared = r.AfterHost
 	for _, earlier := range s.refusals {
 		if earlier.URL != r.URL || earlier.IsCleared() {
 			continue
