@@ -40,7 +40,7 @@ func (r *request) record() *Request {
 func (r *request) count() int { return max(r.Count, 1) }
 
 // same reports whether two requests ask for the same. It ignores Wait, which is shorter in a repetition, and Exclude, Spread,
-// Stay, Fallback, Follows, Client, Owner and Attempt, which the log does not store. It also ignores the part, which may have changed meanwhile.
+// Stay, Fallback, Follows, Client, Owner, Attempt and Began, which the log does not store. It also ignores the part, which may have changed meanwhile.
 func (r *request) same(other *request) bool {
 	return r.key.whole() == other.key.whole() && r.TTL == other.TTL && r.Session == other.Session && r.count() == other.count() &&
 		r.Transient == other.Transient && maps.Equal(r.Selector, other.Selector)
@@ -111,6 +111,7 @@ func (t requestTable) add(a *grantedRequest) {
 	a.Client = ""
 	a.Owner = ""
 	a.Attempt = 0
+	a.Began = time.Time{}
 	t[a.ID] = a
 	for _, h := range a.leases {
 		h.request = a

@@ -36,7 +36,7 @@ import (
 type Store interface {
 	// Acquire grants all leases that the request asks for, each on a different proxy, or none. It waits for free proxies until
 	// Request.Wait has passed or ctx ends. Requests with the same client, selector, target, count and exclusions are served in
-	// the order of arrival. A grant to a caller that has gone is revoked.
+	// the order of arrival, or of Request.Began. A grant to a caller that has gone is revoked.
 	// A store need not wait for quotas that stay spent much longer.
 	//
 	// If no proxy that matches is free, the error is a [*NoMatch], which says why; the caller tries again later, or asks for
@@ -131,6 +131,9 @@ type Request struct {
 	// Attempt is the number of earlier attempts of the caller's request. Under a policy that prefers some proxies, [Memory] gives every
 	// third and fourth attempt another kind. A store may ignore it, and a server counts the attempts itself. Defaults to 0.
 	Attempt int
+	// Began is when the caller first asked for a proxy for its request. A retry, or a call that follows one whose Wait has passed, then
+	// keeps its place among the waiting requests of its Client. A store may ignore it, and remote ones do. Defaults to now.
+	Began time.Time `json:"-"`
 }
 
 // Grant is the result of a successful request.

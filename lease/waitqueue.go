@@ -1,6 +1,7 @@
 package lease
 
 import (
+	"cmp"
 	"container/list"
 	"maps"
 	"slices"
@@ -22,6 +23,8 @@ type waiter struct {
 	queue   *queue
 	element *list.Element
 	result  chan acquireResult // buffered, because the sender holds the store's lock
+
+	older, younger *waiter // its neighbors in targetQueues.byAge
 }
 
 // queue holds the waiters that ask for the same, ordered by ticket. Only the first one is tried. Once that is refused, the
@@ -61,6 +64,7 @@ type targetQueues struct {
 	pinned   map[*queue]struct{} // they are in member.turns too
 	awake    timeline.Timeline[*queue]
 	rounds   rounds
+	byAge    ageOrder
 	woken    bool // it is in waitQueue.woken
 	wakeAll  bool // all queues of requests count as awake
 }
@@ -89,7 +93,7 @@ func newWaitQueue(x *index.Index[*member], rates *rateLimiter) waitQueue {
 		byID: map[string][]*waiter{}, bySession: queueSets{}, byAwaited: queueSets{}}
 }
 
-// addRequest puts a refused request behind the others of its client that ask for the same. With bySession each session has its own
+// addRequest puts a refused request behind the older requests of its client. With bySession each session has its own
 // queue, so that one that waits for its proxy does not hold up the others.
 func (wq *waitQueue) addRequest(r *request, bySession bool, now time.Time) *waiter {
 	t, session := wq.queuesOf(r.key), ""
@@ -110,8 +114,11 @@ func (wq *waitQueue) addRequest(r *request, bySession bool, now time.Time) *wait
 	}
 	w := &waiter{request: *r, since: now}
 	w.request.Selector = q.selector // The caller may change its map.
+	w.request.Began = cmp.Or(r.Began, now)
+	wq.issueTicket(t, w)
+	t.byAge.add(w, wq.reorder)
 	wq.insert(q, w)
-	wq.byLane[q.lane].Put(inLane{q})
+	wq.reorder(w)
 	if r.ID != "" {
 		wq.byID[r.ID] = append(wq.byID[r.ID], w)
 	}
@@ -159,6 +166,7 @@ func (wq *waitQueue) addTurn(w *waiter, p *member) {
 		}
 		q.target.pinned[q] = struct{}{}
 	}
+	wq.issueTicket(q.target, w)
 	wq.insert(q, w)
 	wq.wake(q)
 }
@@ -172,13 +180,30 @@ func (wq *waitQueue) queuesOf(target targetKey) *targetQueues {
 	return t
 }
 
-// insert adds a waiter to a queue, with a new ticket unless it has kept one.
-func (wq *waitQueue) insert(q *queue, w *waiter) {
+// issueTicket gives a waiter a seat in a round, with a new ticket unless it has kept one.
+func (wq *waitQueue) issueTicket(t *targetQueues, w *waiter) {
 	if w.ticket == (ticket{}) {
 		wq.tickets++
-		w.ticket = q.target.rounds.next(w.request.Client, wq.tickets)
+		w.ticket = t.rounds.next(w.request.Client, wq.tickets)
 	}
-	q.target.rounds.join(w.request.Client, w.ticket)
+	t.rounds.join(w.request.Client, w.ticket)
+}
+
+// reorder updates the place of a queue of requests after one of them has got a ticket.
+func (wq *waitQueue) reorder(w *waiter) {
+	q := w.queue
+	if !q.startsWith(w) {
+		return
+	}
+
+	wq.byLane[q.lane].Put(inLane{q})
+	if q.Position != (timeline.Position{}) {
+		q.target.awake.Put(q)
+	}
+}
+
+// insert adds a waiter to a queue, at the place of its ticket.
+func (wq *waitQueue) insert(q *queue, w *waiter) {
 	w.queue = q
 	w.element = q.waiters.PushBack(w)
 	w.result = make(chan acquireResult, 1)
@@ -194,6 +219,7 @@ func (wq *waitQueue) remove(w *waiter) {
 	q := w.queue
 	q.waiters.Remove(w.element)
 	q.target.rounds.leave(w.ticket)
+	q.target.byAge.remove(w)
 	wq.count--
 	switch {
 	case q.waiters.Len() == 0:

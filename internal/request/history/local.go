@@ -22,6 +22,7 @@ const maxNumbered = 16
 // concurrent use.
 type local struct {
 	keys     Keys
+	began    time.Time
 	store    lease.Store
 	slot     *shared.Slot
 	isStores bool // the history is that of the store, which therefore knows the parts of targets
@@ -78,6 +79,7 @@ func (v *local) Hold(context.Context) Turn {
 func (v *local) Acquire(ctx context.Context, r lease.Request, _ bool) (lease.Grant, error) {
 	r.Part = v.currentPart()
 	r.Attempt = max(r.Attempt, v.begun())
+	r.Began = v.began
 	r.Prefer = v.preferred()
 	return v.store.Acquire(ctx, r)
 }

@@ -55,10 +55,11 @@ func bursts() (all []named) {
 			all = append(all, named{fmt.Sprintf("burst-%s-w%d", name, workers), goal{percent: 98, allowed: c.job, mayLose: true}, c})
 		}
 	}
-	for _, workers := range []int{4, 8, 16} {
-		all = append(all, named{fmt.Sprint("burst-small-w", workers), goal{percent: 100, allowed: 1000, refusals: 60}, crawl{
-			answers: perSecond(1).refusedBy(refuse(429).after(80 * time.Millisecond)).behaviour(), exits: near[:5], think: 80 * time.Millisecond,
-			workers: workers, once: true, job: 1000, timeout: 300, length: 600,
+	// Each queue is shorter than the two minutes that a request may wait.
+	for _, size := range []struct{ workers, proxies, refusals int }{{4, 5, 30}, {8, 5, 100}, {16, 5, 120}, {200, 5, 0}, {400, 5, 0}, {1000, 12, 0}} {
+		all = append(all, named{fmt.Sprint("burst-small-w", size.workers), goal{percent: 100, allowed: 1000, refusals: size.refusals}, crawl{
+			answers: perSecond(1).refusedBy(refuse(429).after(80 * time.Millisecond)).behaviour(), exits: near[:size.proxies], think: 80 * time.Millisecond,
+			workers: size.workers, once: true, job: 1000, timeout: 300, length: 600,
 		}})
 	}
 	return all
