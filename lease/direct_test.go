@@ -1,6 +1,7 @@
 package lease_test
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -40,6 +41,16 @@ func TestDirectFirst(t *testing.T) {
 		use("a limit of the proxy", "shop", "me", "paid", lease.Report{Outcome: lease.RateLimited, Detected: true, Confirmed: true})
 		if paces := store.Paces(); len(paces) != 1 || paces[0].Target != "shop" {
 			t.Errorf("the paces are %+v", paces)
+		}
+
+		decisions := store.History().Decisions.Of("shop")
+		if len(decisions) == 0 {
+			t.Error("no decision explains the switch to the proxy")
+		}
+		for _, d := range decisions {
+			if text := d.Text(); strings.Contains(text, "fallback prox") || strings.Contains(text, "client") {
+				t.Errorf("got %q, but there is neither a fallback proxy nor a client that reports", text)
+			}
 		}
 
 		store.SetClosures([]lease.Closure{{Reason: "byte limit"}})

@@ -231,6 +231,9 @@ func (m *Memory) notePage(by *slot, target targetKey, now time.Time) {
 	target, opened := m.fallbacks.served(by, target, now)
 	if opened {
 		why := decision.Because("a fallback proxy got a page after the regular ones were refused")
+		if m.direct.on.Load() {
+			why = decision.Because("a proxy got a page after the host's own address was refused")
+		}
 		m.recorder(target).Change("regular proxies", "fallback", why)
 		m.recorder(target).Act(decision.Fallback, why)
 		m.throttle.endSpacing(target, now)
@@ -294,6 +297,8 @@ func (m *Memory) recordCooldown(w window, cooling bool, length time.Duration) {
 // reason says why a cooldown begins. The outcome of a detected refusal is only the fleet's guess.
 func (w window) reason() decision.Reason {
 	switch {
+	case w.by.granted.Key == DirectKey:
+		return decision.Because("the host's own address was refused or got no answer")
 	case w.kind == overloaded:
 		return decision.Because("an address got a server error")
 	case w.kind == noResponse:

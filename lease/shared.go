@@ -167,6 +167,6 @@ func (m sharedStore) Suspended(key string) (is bool) {
 // recorder returns the recorder for the decisions about a key.
 func (m *Memory) recorder(key targetKey) decision.Recorder {
 	target, part := limit.Split(key.regular().String())
-	about := decision.Subject{Target: target, Part: part, Fallback: key != m.direct.paceKey(key.regular())}
+	about := decision.Subject{Target: target, Part: part, Fallback: key != key.regular() && !m.direct.on.Load()}
 	return decision.Recorder{Log: &m.history.Decisions, Subject: about}
 }
