@@ -118,9 +118,10 @@ func sources() metrics.Sources {
 			a.Status.SetCondition(proxy.Condition{Type: proxy.Healthy, Status: proxy.True, Reason: proxy.ReasonProbeURLSuspect})
 			return []*proxy.Proxy{a, inPhase("b", proxy.Unhealthy), inPhase("c", "")}, nil
 		},
-		Foreign:   func() map[string]int { return map[string]int{"cloud": 3} },
-		Leases:    func() map[string]int { return map[string]int{"default/a": 2, "default/b": 1} },
-		Cooldowns: func() int { return 4 },
+		Unrecorded: func() map[string]int { return map[string]int{"cloud": 2} },
+		Foreign:    func() map[string]int { return map[string]int{"cloud": 3} },
+		Leases:     func() map[string]int { return map[string]int{"default/a": 2, "default/b": 1} },
+		Cooldowns:  func() int { return 4 },
 		ByteLimits: func() []traffic.ByteLimit {
 			return []traffic.ByteLimit{{Name: "vendor", Per: "month", Bytes: 100, Used: 85, Warning: "85% are used"}}
 		},

@@ -45,6 +45,8 @@ type Sources struct {
 	Unapplied func() bool
 	// Foreign returns how many instances have the fleet's identity and another owner, by provider.
 	Foreign func() map[string]int
+	// Unrecorded returns how many of the fleet's own instances have no record, by provider.
+	Unrecorded func() map[string]int
 }
 
 func (s Sources) hasRecords() bool { return s.Listing != nil || s.Proxies != nil }
@@ -79,12 +81,7 @@ func (m *Metrics) Read(s Sources) error {
 	if s.Targets != nil {
 		all = append(all, newTargets(s.Targets))
 	}
-	if s.Queued != nil {
-		all = append(all, newQueued(s.Queued, m.Process.known))
-	}
-	if s.Foreign != nil {
-		all = append(all, newForeign(s.Foreign, m.Process.known))
-	}
+	all = append(all, s.providerGauges(m.Process.known)...)
 	if s.Lists != nil {
 		all = append(all, newLists(s.Lists))
 	}
@@ -203,6 +200,20 @@ func (c *census) noteWait(s proxy.Status) {
 	}
 }
 
+// providerGauges returns the collectors of the sources that count by provider.
+func (s Sources) providerGauges(known providers) (all []prometheus.Collector) {
+	if s.Queued != nil {
+		all = append(all, newQueued(s.Queued, known))
+	}
+	if s.Foreign != nil {
+		all = append(all, newForeign(s.Foreign, known))
+	}
+	if s.Unrecorded != nil {
+		all = append(all, newUnrecorded(s.Unrecorded, known))
+	}
+	return all
+}
+
 // newQueued shows the queue of each provider.
 func newQueued(queued func() map[string]int, known providers) prometheus.Collector {
 	depth := desc("reconcile_queue_depth", "Proxies waiting to be reconciled, by provider.", "provider")
@@ -212,6 +223,11 @@ func newQueued(queued func() map[string]int, known providers) prometheus.Collect
 func newForeign(foreign func() map[string]int, known providers) prometheus.Collector {
 	d := desc("foreign_instances", "Instances with this fleetID and another owner, which this fleet never replaces or deletes.", "provider")
 	return byProvider(d, foreign, known)
+}
+
+func newUnrecorded(unrecorded func() map[string]int, known providers) prometheus.Collector {
+	d := desc("unrecorded_instances", "Instances of this fleet that no proxy uses and that are not being deleted.", "provider")
+	return byProvider(d, unrecorded, known)
 }
 
 // byProvider shows counts as a gauge whose only label is the provider.

@@ -181,6 +181,7 @@ func (s *Service) metricSources() metrics.Sources {
 
 		ByteLimits: s.ByteLimits,
 		Foreign:    s.inventory.Foreign,
+		Unrecorded: s.inventory.Unrecorded,
 	}
 	if s.documents.applier != nil || len(s.cfg.Documents.Sources.Files) > 0 {
 		sources.Unapplied = s.documents.unapplied

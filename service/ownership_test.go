@@ -446,13 +446,13 @@ func TestFleetWorksWhileItsOwnersCannotBeStored(t *testing.T) {
 			s := l.start(c)
 			l.has(2)
 			l.warns(s, "cannot be stored", true)
-			l.countsForeign(s, 1)
+			l.counts(s, "foreign", 1)
 			l.check(s.Close())
 		}
 
 		c.Adopt = true
 		s := l.start(c)
-		l.countsForeign(s, 0)
+		l.counts(s, "foreign", 0)
 
 		owners.works.Store(true)
 		l.wait(2 * time.Minute)
@@ -463,12 +463,30 @@ func TestFleetWorksWhileItsOwnersCannotBeStored(t *testing.T) {
 	})
 }
 
-func (l *lab) countsForeign(s *service.Service, want int) {
+func TestOrphansAreCountedWithoutGarbageCollection(t *testing.T) {
+	inLab(t, func(l *lab) {
+		l.run(l.install("lost"))
+		orphans := l.has(4)
+		l.run(l.exclusive("name: p", "name: theirs"))
+		c := l.install("p")
+		c.GC.OffReason = "a test"
+
+		s := l.start(c)
+		l.has(12)
+		l.counts(s, "unrecorded", 4)
+
+		l.vanish(orphans...)
+		l.wait(2 * time.Minute)
+		l.counts(s, "unrecorded", 0)
+	})
+}
+
+func (l *lab) counts(s *service.Service, kind string, want int) {
 	l.t.Helper()
 	w := httptest.NewRecorder()
 	s.MetricsHandler().ServeHTTP(w, httptest.NewRequestWithContext(l.t.Context(), http.MethodGet, "http://localhost/metrics", nil))
-	_, rest, _ := strings.Cut(w.Body.String(), `proxyfleet_foreign_instances{provider="lab"} `)
+	_, rest, _ := strings.Cut(w.Body.String(), "proxyfleet_"+kind+`_instances{provider="lab"} `)
 	if got, _, _ := strings.Cut(rest, "\n"); got != strconv.Itoa(want) {
-		l.t.Errorf("got %q foreign instances, want %d", got, want)
+		l.t.Errorf("got %q %s instances, want %d", got, kind, want)
 	}
 }

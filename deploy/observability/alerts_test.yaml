@@ -316,6 +316,21 @@ tests:
               summary: "3 instances of provider cloud have this fleet's ID and another owner"
               description: 'They may cost money, and this fleet never deletes them. proxyfleet gc --dry-run --all names them. If their state is gone for good, start once with --adopt. Otherwise see docs/operating/ownership.md.'
       - {eval_time: 30m, alertname: ForeignInstances, exp_alerts: []}
+  - name: 'UnrecordedInstances: only those that garbage collection leaves'
+    interval: 1m
+    input_series:
+      - {series: 'proxyfleet_unrecorded_instances{job="proxyfleet", instance="a", provider="cloud"}', values: '0x5 2x70 0x10'}
+      - {series: 'proxyfleet_unrecorded_instances{job="proxyfleet", instance="a", provider="other"}', values: '0x5 1x20 0x60'}
+    alert_rule_test:
+      - {eval_time: 60m, alertname: UnrecordedInstances, exp_alerts: []}
+      - eval_time: 70m
+        alertname: UnrecordedInstances
+        exp_alerts:
+          - exp_labels: {job: proxyfleet, instance: a, provider: cloud, severity: warning}
+            exp_annotations:
+              summary: '2 instances of provider cloud belong to this fleet, but to no proxy'
+              description: 'They may cost money, and garbage collection has not deleted them for an hour. proxyfleet gc --dry-run --all says why. See docs/operating/garbage-collection.md.'
+      - {eval_time: 80m, alertname: UnrecordedInstances, exp_alerts: []}
   - name: 'SweepFailing: no list can be read'
     interval: 1m
     input_series:

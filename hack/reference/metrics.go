@@ -61,6 +61,7 @@ func sample(registry *prometheus.Registry) error {
 		Cooldowns:  func() int { return 0 },
 		ByteLimits: func() []traffic.ByteLimit { return []traffic.ByteLimit{{}} },
 		Foreign:    func() map[string]int { return map[string]int{name: 0} },
+		Unrecorded: func() map[string]int { return map[string]int{name: 0} },
 		Queued:     func() map[string]int { return map[string]int{name: 0} },
 		Targets:    func() []lease.TargetStats { return []lease.TargetStats{{}} },
 		Lists:      func() map[proxy.Key]listsource.Status { return map[proxy.Key]listsource.Status{{}: {}} },

@@ -166,12 +166,22 @@ func (v *Inventory) Unmanaged() []Instance {
 
 // Foreign counts the instances of other owners, for each provider that can have any.
 func (v *Inventory) Foreign() map[string]int {
+	return v.count(func(in Instance) bool { return in.Foreign })
+}
+
+// Unrecorded counts the fleet's own instances that have no record and are not being deleted. Garbage
+// collection leaves them if it is off or cannot tell their age.
+func (v *Inventory) Unrecorded() map[string]int {
+	return v.count(func(in Instance) bool { return !in.Foreign && !in.Recorded && in.State != provider.Terminating })
+}
+
+func (v *Inventory) count(counted func(Instance) bool) map[string]int {
 	counts := map[string]int{}
 	for name := range v.backends {
 		counts[name] = 0
 	}
 	for _, in := range v.instances() {
-		if in.Foreign {
+		if counted(in) {
 			counts[in.Provider]++
 		}
 	}
