@@ -85,8 +85,8 @@
 // of one that it would create. It is replaced if it accepts no connections for two minutes. Garbage collection deletes the others.
 //
 // The state may be old. So for 15 minutes after a start, a stored member whose instance is gone
-// yields its place to such an instance, unless that is foreign or the pool is paused. The member's
-// create waits for the first list and for this decision, at most 30 s.
+// yields its place to such an instance, unless that is foreign or unmarked, or the pool is paused.
+// The member's create waits for the first list and for this decision, at most 30 s.
 //
 // A pool that lacks members uses a foreign instance too, but never deletes it:
 //

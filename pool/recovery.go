@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/proxyfleet/fleet/internal/custom/decorator"
+	"github.com/proxyfleet/fleet/internal/mark"
 	"github.com/proxyfleet/fleet/proxy"
 )
 
@@ -102,13 +103,17 @@ func (c *Controller) mayHaveSuccessor(member *proxy.Proxy) bool {
 
 	all := c.cfg.Inventory.Instances()
 	exists := slices.ContainsFunc(all, func(in Instance) bool { return in.UID == member.UID })
-	return !exists && slices.ContainsFunc(all, func(in Instance) bool { return !in.Foreign && !in.Stopped })
+	return !exists && slices.ContainsFunc(all, func(in Instance) bool { return in.markedOwn() && !in.Stopped })
 }
+
+// markedOwn reports whether an instance has one of the fleet's owners. An unmarked one may be in use
+// by another fleet with this ID, and a record would let this fleet delete it.
+func (in Instance) markedOwn() bool { return !in.Foreign && mark.Owner(in.Hash) != "" }
 
 // yield drains a waiting member for each matching instance of the fleet that has no place in the
 // pool. takeBack then adds those instances, also after a crash. A member that yields has no instance.
 func (p *plan) yield() {
-	found := count(p.unrecorded, func(u unrecorded) bool { return u.matches && !u.Foreign && !p.taken[u.name] })
+	found := count(p.unrecorded, func(u unrecorded) bool { return u.matches && u.markedOwn() && !p.taken[u.name] })
 	unplaced := found + len(p.kept) + len(p.due) - p.status.Desired
 	p.recovering = p.unlisted || found > 0 && unplaced > 0
 	if found == 0 {

@@ -40,20 +40,18 @@ func (l *lab) vanish(instances ...provider.Instance) {
 
 func TestOldStateCreatesNoSecondSet(t *testing.T) {
 	for name, test := range map[string]struct {
-		plain    bool
 		edit     []string
 		listTime time.Duration
 		vanished int
 	}{
 		"exclusive":             {},
-		"not exclusive":         {plain: true},
 		"no spare place":        {edit: []string{"Instances: 8", "Instances: 4"}},
 		"a slow list":           {listTime: 9 * time.Second},
 		"one successor is gone": {vanished: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inLab(t, func(l *lab) {
-				c := l.oldState(!test.plain)
+				c := l.oldState(true)
 				successors := l.has(4)
 				l.vanish(successors[:test.vanished]...)
 				l.edit(c, test.edit...)
@@ -107,6 +105,18 @@ func TestMemberDoesNotYieldToAForeignInstance(t *testing.T) {
 		l.runFor(c, 3*time.Second)
 		l.keeps(theirs, 8)
 		l.down(c, "another owner")
+		l.keeps(theirs, 4)
+	})
+}
+
+// Without owners, an old state looks the same as members that a colleague's fleet has replaced.
+func TestMemberDoesNotYieldToAnUnmarkedInstance(t *testing.T) {
+	inLab(t, func(l *lab) {
+		c := l.oldState(false)
+		theirs := l.has(4)
+
+		l.run(c)
+		l.down(c, "--adopt")
 		l.keeps(theirs, 4)
 	})
 }
