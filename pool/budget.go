@@ -104,6 +104,15 @@ func (s *Status) uncountCreate(counted time.Time) {
 	s.Creates = slices.DeleteFunc(s.Creates, func(c Creates) bool { return c.Count == 0 })
 }
 
+// uncountFailure removes the last create of a member if the provider has refused it. Each start
+// repeats that create with a new permission, so a loop of failing runs would use up the budget.
+func (s *Status) uncountFailure(member *proxy.Proxy) {
+	last := member.Status.Instance
+	if member.Status.Phase == proxy.Failed && last.Incarnation == "" {
+		s.uncountCreate(last.Planned.Std())
+	}
+}
+
 // countCreate adds a create to those of the last hour.
 func (s *Status) countCreate(_ string, now time.Time) {
 	recent, until := s.recentCreates(now), countsUntil(now)
@@ -165,6 +174,7 @@ func (c *Controller) permit(ctx context.Context, member *proxy.Proxy, charge fun
 		now, spec, s := time.Now(), p.Spec.WithDefaults(), &p.Status
 		reserved := len(s.Reserved)
 		s.unreserve(member.UID)
+		s.uncountFailure(member)
 		left := s.createsLeft(&spec, now)
 		if len(s.Reserved) < reserved { // after an edit of createsPerHour, reservations must not block each other
 			left += len(s.Reserved)

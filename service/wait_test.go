@@ -90,6 +90,28 @@ func TestJobTriesAgainAfterAStoredFailure(t *testing.T) {
 	}
 }
 
+func TestFailingJobsCountAsOneCreate(t *testing.T) {
+	const manifest = "kind: ProxyPool, spec: {replicas: 2, maxInstances: 4, createsPerHour: 4, template: %s}"
+	for _, between := range []time.Duration{0, 25 * time.Second, 6 * time.Minute} {
+		inLab(t, func(l *lab) {
+			c := l.install("p")
+			for range 4 {
+				l.check(l.job(l.with(c, manifest, fault{denied: "creates"}), false).Close())
+				l.wait(between)
+			}
+
+			s := l.job(l.with(c, manifest, fault{}), true)
+			l.wait(time.Minute)
+			l.has(2)
+			pools, err := s.Pools().List(l.t.Context())
+			l.check(err)
+			if got := pools[0].CreatesLeft(time.Now()); got != 2 {
+				l.t.Errorf("got %d creates left, want 2", got)
+			}
+		})
+	}
+}
+
 func TestEachStartRepeatsARefusedCreateOnce(t *testing.T) {
 	inLab(t, func(l *lab) {
 		c := l.with(l.install("p"), "kind: Proxy, spec: %s", fault{denied: "creates"})
