@@ -180,6 +180,17 @@ spec:
               They may cost money, and this fleet never deletes them. proxyfleet gc --dry-run --all names them.
               If their state is gone for good, start once with --adopt. Otherwise see docs/operating/ownership.md.
 
+        - alert: UnrecordedInstances
+          expr: proxyfleet_unrecorded_instances > 0
+          for: 1h
+          labels:
+            severity: warning
+          annotations:
+            summary: "{{ $value }} instances of provider {{ $labels.provider }} belong to this fleet, but to no proxy"
+            description: >-
+              They may cost money, and garbage collection has not deleted them for an hour.
+              proxyfleet gc --dry-run --all says why. See docs/operating/garbage-collection.md.
+
         - alert: SweepFailing
           expr: >
             sum without (result) (increase(proxyfleet_gc_sweeps_total{result=~"unreadable|records_unreadable"}[1h])) > 0

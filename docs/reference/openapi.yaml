@@ -2134,7 +2134,7 @@ components:
       required: [result]
       properties:
         cause:
-          description: how the target has refused. With unreachable it is "overloaded" if the site has answered, as with 503, or "silent". "untested_wait" means that `retryAfterSeconds` may hold only for one URL, so that the server tests it. Other values are ignored. Since 0.8.0.
+          description: how the target has refused. With unreachable it is "overloaded" if the site has answered, as with 503, or "silent". "untested_wait" means that `retryAfterSeconds` may hold only for one URL, so that the server tests it. Since 0.8.0. With unreachable, "denied" (403) and "no_response" count only if the proxy keeps failing while others are served. So does "unverified" (503, or with banned a block page) before the proxy's first page. Servers up to 0.11.0 ignore these three. Other values are ignored.
           type: string
         confirmed:
           description: marks a detected refusal that the client has shown to be neither chance nor due to its URL. Such a client holds back its own requests during an outage. The server weighs other detected refusals itself. Since 0.5.0.
