@@ -7,7 +7,6 @@ import (
 	"maps"
 	"net/http"
 	"net/http/httptest"
-	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"github.com/proxyfleet/fleet"
 	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/lease"
+	"github.com/proxyfleet/fleet/lease/leasehttp"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
 )
@@ -24,7 +24,6 @@ func Example() {
 	// This stand-in proxy answers every request itself.
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) }))
 	defer server.Close()
-	address := netip.MustParseAddrPort(server.Listener.Addr().String())
 
 	store := proxy.NewMemory(proxy.MemoryConfig{Fleet: "crawl"})
 	f, err := fleet.New(fleet.Config{
@@ -37,23 +36,19 @@ func Example() {
 	ended := make(chan error)
 	go func() { ended <- f.Run(ctx) }()
 
-	spec := fleet.Spec{
-		Mode:       proxy.External,
-		Endpoint:   &proxy.Endpoint{Scheme: proxy.HTTP, Host: address.Addr().String(), Port: int32(address.Port())},
-		Attributes: map[string]string{"region": "eu"},
-	}
-	_, err = store.Put(ctx, fleet.Key{Namespace: "default", Name: "berlin"}, proxy.Declaration{Spec: spec}, "example")
-	must(err)
+	must(fleet.Declare(ctx, store, server.URL))
 
-	grant, err := f.Leases().Acquire(ctx, lease.Request{Selector: map[string]string{"region": "eu"}, Target: "shop.test", Wait: time.Minute})
+	transport, err := leasehttp.New(leasehttp.Config{Store: f.Leases()})
 	must(err)
-	l := grant.Leases[0]
-	fmt.Println(l.Proxy.Name, l.Proxy.Scheme, l.Target)
-	must(f.Leases().Report(ctx, l.ID, lease.Report{Outcome: lease.Banned}))
+	resp, err := (&http.Client{Transport: transport}).Get("http://shop.test/")
+	must(err)
+	fmt.Println(resp.Status)
+	must(resp.Body.Close())
+	must(transport.Close())
 
 	cancel()
 	must(<-ended)
-	// Output: berlin http shop.test
+	// Output: 204 No Content
 }
 
 // A spec refers to its password instead of holding it, so records are safe to print and to store.

@@ -24,6 +24,7 @@ type BatchJournal interface {
 type batch struct {
 	save   []*Record
 	remove []Key
+	logins map[Key]*Logins // by record; the journal never gets them
 
 	done chan struct{} // closed when the writes are visible or have failed
 	err  error         // set before done is closed
@@ -37,16 +38,27 @@ func (b *batch) add(r *Record) {
 	}
 }
 
-// writeTo makes the batch durable. It has one write, unless j is a BatchJournal.
+// writeTo makes the batch durable. Only a batch of Replace has several writes for a plain Journal.
 func (b *batch) writeTo(ctx context.Context, j Journal) error {
+	if len(b.save)+len(b.remove) == 0 {
+		return nil
+	}
 	switch j := j.(type) {
 	case nil:
 		return nil
 	case BatchJournal:
 		return callJournal(ctx, "Journal.Commit", func() error { return j.Commit(b.save, b.remove) })
 	}
-	if len(b.save) > 0 {
-		return callJournal(ctx, "Journal.Save", func() error { return j.Save(*b.save[0]) })
+
+	for _, r := range b.save {
+		if err := callJournal(ctx, "Journal.Save", func() error { return j.Save(*r) }); err != nil {
+			return err
+		}
 	}
-	return callJournal(ctx, "Journal.Remove", func() error { return j.Remove(b.remove[0]) })
+	for _, k := range b.remove {
+		if err := callJournal(ctx, "Journal.Remove", func() error { return j.Remove(k) }); err != nil {
+			return err
+		}
+	}
+	return nil
 }

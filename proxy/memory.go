@@ -34,6 +34,9 @@ type Memory struct {
 	// life makes versions unique across processes, because idempotency tokens are derived from them.
 	life string
 
+	// replacing is held by Replace, and shared by all other writes until they are done.
+	replacing sync.RWMutex
+
 	// writing is held while a write is staged or published, but not during its commit. Its holder may call table.get.
 	writing sync.Mutex
 	seq     uint64
@@ -44,6 +47,7 @@ type Memory struct {
 	// mu is held by readers, and by a writer while it changes what they read.
 	mu       sync.RWMutex
 	table    table
+	logins   map[Key]*Logins // by record, from Replace
 	watchers map[*watcher]bool
 }
 
@@ -59,6 +63,7 @@ func NewMemory(cfg MemoryConfig) *Memory {
 		cfg.Secrets = guardedSecrets{cfg.Secrets}
 	}
 	m := &Memory{cfg: cfg, life: rand.Text()[:8], staged: map[Key]*batch{}, table: newTable(), watchers: map[*watcher]bool{}}
+	m.logins = map[Key]*Logins{}
 	for _, r := range cfg.Records {
 		m.Restore(r.clone())
 	}
@@ -130,7 +135,7 @@ func (m *Memory) Live(context.Context) (map[string]Held, error) {
 
 // Inputs resolves what the spec of p refers to.
 func (m *Memory) Inputs(ctx context.Context, p *Proxy) (Inputs, error) {
-	return Resolve(ctx, m.cfg.Secrets, p.Namespace, p.Spec)
+	return Resolve(ctx, m.secretsOf(p), p.Namespace, p.Spec)
 }
 
 // UID returns the UID that a record with that key has or would get.
@@ -138,10 +143,22 @@ func (m *Memory) UID(k Key) string { return uid(m.cfg.Fleet, k) }
 
 // Put declares a proxy or changes its declaration.
 func (m *Memory) Put(ctx context.Context, k Key, d Declaration, source string) (*Proxy, error) {
-	if err := errors.Join(ValidateKey(k), Validate(d.Spec)); err != nil {
-		return nil, fmt.Errorf("%.*s/%.*s: %w", maxQuoted, k.Namespace, maxQuoted, k.Name, err)
+	if err := d.validate(k); err != nil {
+		return nil, err
 	}
-	return m.write(ctx, k, func(old *Record) (*Record, error) {
+	return m.write(ctx, k, m.declare(k, d, source))
+}
+
+func (d Declaration) validate(k Key) error {
+	if err := errors.Join(ValidateKey(k), Validate(d.Spec)); err != nil {
+		return fmt.Errorf("%.*s/%.*s: %w", maxQuoted, k.Namespace, maxQuoted, k.Name, err)
+	}
+	return nil
+}
+
+// declare returns the edit for a valid declaration.
+func (m *Memory) declare(k Key, d Declaration, source string) edit {
+	return func(old *Record) (*Record, error) {
 		if old == nil {
 			old = &Record{Proxy: Proxy{Key: k, UID: uid(m.cfg.Fleet, k), Created: At(time.Now())}, Source: source}
 		} else if err := old.accepts(d, source); err != nil {
@@ -151,7 +168,7 @@ func (m *Memory) Put(ctx context.Context, k Key, d Declaration, source string) (
 			return r, nil
 		}
 		return old, nil
-	})
+	}
 }
 
 // Delete removes a record, or marks it as being deleted where it has a finalizer.

@@ -12,6 +12,9 @@ type edit func(old *Record) (*Record, error)
 
 // write applies an edit, and returns a copy of the result once it is durable and visible.
 func (m *Memory) write(ctx context.Context, k Key, e edit) (*Proxy, error) {
+	m.replacing.RLock()
+	defer m.replacing.RUnlock()
+
 	r, wait, err := m.stage(k, e)
 	if wait != nil {
 		err = wait(ctx)
@@ -39,12 +42,17 @@ func (m *Memory) stage(k Key, e edit) (r *Record, wait func(context.Context) err
 	if r, err = e(old); err != nil || r == old {
 		return r, nil, err
 	}
-	m.seq++
-	r.Version = m.life + "-" + strconv.FormatUint(m.seq, 10)
+	r.Version = m.nextVersion()
 	b, wait := m.join()
 	b.add(r)
 	m.staged[k] = b
 	return r, wait, nil
+}
+
+// nextVersion returns a new version. The caller holds m.writing.
+func (m *Memory) nextVersion() string {
+	m.seq++
+	return m.life + "-" + strconv.FormatUint(m.seq, 10)
 }
 
 // join returns the batch for the next write, and a function that waits for its commit. The caller holds m.writing.
@@ -98,12 +106,17 @@ func (m *Memory) commit(ctx context.Context, b *batch) error {
 func (m *Memory) publish(b *batch) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	for k, logins := range b.logins {
+		m.logins[k] = logins
+		m.touch(k)
+	}
 	for _, r := range b.save {
 		m.table.set(r)
 		m.touch(r.Key)
 	}
 	for _, k := range b.remove {
 		m.table.remove(k)
+		delete(m.logins, k)
 		m.touch(k)
 	}
 }

@@ -30,6 +30,9 @@ func NewCollector(scheme proxy.Scheme, maxEntries int) *Collector {
 	return c
 }
 
+// OnSkipped sets [Scanner.Skipped].
+func (c *Collector) OnSkipped(fn func(line int, err error)) { c.scanner.Skipped = fn }
+
 // Scan adds a page; see [Scanner.Scan].
 func (c *Collector) Scan(data []byte) (Summary, error) { return c.scanner.Scan(data) }
 

@@ -56,7 +56,11 @@ var (
 func TestProgramOfTheReadme(t *testing.T) {
 	testenv.Long(t)
 	var probed atomic.Bool
-	demo := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	demo := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/healthz" {
+			fmt.Fprint(w, "a page through the proxy")
+			return
+		}
 		probed.Store(true)
 		w.WriteHeader(http.StatusNoContent)
 	}))
@@ -64,7 +68,7 @@ func TestProgramOfTheReadme(t *testing.T) {
 	port := demo.URL[strings.LastIndex(demo.URL, ":")+1:]
 	for _, program := range snippetsOf(t, "README.md") {
 		path := writeSnippet(t, strings.Replace(program, "8888", port, 1))
-		contains(t, run(t, module, "env", "CGO_ENABLED=0", "go", "run", "-trimpath", path), "leased demo")
+		contains(t, run(t, module, "env", "CGO_ENABLED=0", "go", "run", "-trimpath", path), "a page through the proxy")
 	}
 	if !probed.Load() {
 		t.Error("the program has leased a proxy without probing it")
