@@ -17,6 +17,7 @@ import (
 
 	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/internal/custom/stuck"
+	"github.com/proxyfleet/fleet/internal/defaultlog"
 	"github.com/proxyfleet/fleet/internal/network/dial"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/provider"
@@ -66,7 +67,8 @@ type Config struct {
 	ShutdownTimeout time.Duration
 	// Recorder counts passes and changes of phase. Health and Lease have their own. Defaults to none.
 	Recorder Recorder
-	// Logger gets one line for each event that an operator would act on. Defaults to none.
+	// Logger gets one line for each event that an operator would act on. Defaults to none, except that
+	// warnings about a mistaken configuration go to [slog.Default].
 	Logger *slog.Logger
 	// TracerProvider makes the spans. Defaults to no tracing.
 	TracerProvider trace.TracerProvider
@@ -123,7 +125,7 @@ func (c Config) withDefaults() Config {
 	c.Intervals = c.Intervals.WithDefaults()
 	c.ShutdownTimeout = cmp.Or(c.ShutdownTimeout, stuck.DefaultTimeout)
 	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
+		c.Logger = defaultlog.None()
 	}
 	if c.TracerProvider == nil {
 		c.TracerProvider = noop.NewTracerProvider()

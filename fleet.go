@@ -16,6 +16,7 @@ import (
 	"github.com/proxyfleet/fleet/internal/custom/guarded"
 	"github.com/proxyfleet/fleet/internal/custom/panics"
 	"github.com/proxyfleet/fleet/internal/custom/stuck"
+	"github.com/proxyfleet/fleet/internal/defaultlog"
 	"github.com/proxyfleet/fleet/internal/scheduler"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/provider"
@@ -35,7 +36,7 @@ type Fleet struct {
 	explainCalls map[string]chan struct{} // a semaphore for each provider
 }
 
-// New makes a fleet. It starts nothing and calls neither store nor provider; its error holds all problems of the configuration.
+// New makes a fleet. It starts nothing, reads no record and calls no provider; its error holds all problems of the configuration.
 //
 // A fleet has no garbage collection, so an instance whose record is lost, or whose create takes effect very late, keeps running. With
 // providers, use package [github.com/proxyfleet/fleet/service], or run a [github.com/proxyfleet/fleet/gc.Sweeper] beside the fleet.
@@ -62,6 +63,7 @@ func New(c Config) (*Fleet, error) {
 	if err := errors.Join(problems, healthErr, leaseErr); err != nil {
 		return nil, fmt.Errorf("fleet: configuration: %w", err)
 	}
+	c.warnOfStoreIdentity()
 	f.reconciler = &reconcile.Reconciler{
 		Fleet: c.Fleet, Store: c.Store, Providers: c.Providers, MaxInstances: c.MaxInstances, Hasher: reconcile.NewHasher(c.Fleet),
 		Health: f.engine, Leases: f.leases, Started: time.Now(), Intervals: c.Intervals, Logger: c.Logger,
@@ -115,6 +117,21 @@ func warnIfHidden(log *slog.Logger, name string, p Provider) {
 	if len(hidden) > 0 {
 		log.Warn("a wrapper hides optional interfaces of a provider: add the method Unwrap() provider.Provider",
 			"provider", name, "hidden", slices.Sorted(maps.Keys(hidden)))
+	}
+}
+
+// warnOfStoreIdentity warns if instances get their UIDs from a [proxy.Memory] without the fleet's
+// identity. A new store would derive other UIDs, and so would not find the instances.
+func (c Config) warnOfStoreIdentity() {
+	store, ok := decorator.As[interface{ UID(Key) string }](c.Store)
+	if !ok || len(c.Providers) == 0 {
+		return
+	}
+
+	sample := Key{Namespace: "default", Name: "sample"}
+	if store.UID(sample) != proxy.NewMemory(proxy.MemoryConfig{Fleet: c.Fleet}).UID(sample) {
+		defaultlog.ForMistakes(c.Logger).Warn("proxy.MemoryConfig.Fleet is not the identity of the fleet: set it to Config.Fleet, or lost records may double the instances",
+			"fleet", c.Fleet)
 	}
 }
 

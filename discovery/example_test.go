@@ -31,7 +31,7 @@ func ExampleNew() {
 		Healthy:    true,
 	})
 	handler, err := discovery.New(discovery.Config{
-		Proxies:      proxy.NewMemory(proxy.MemoryConfig{}),
+		Proxies:      proxy.NewMemory(proxy.MemoryConfig{Fleet: "crawl"}),
 		Leases:       leases,
 		ActiveLeases: leases.Counts,
 	})

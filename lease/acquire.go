@@ -52,6 +52,7 @@ func (m *Memory) Acquire(ctx context.Context, r Request) (Grant, error) {
 	if len(r.Exclude) > 0 {
 		r.Exclude = slices.Compact(slices.Sorted(slices.Values(r.Exclude)))
 	}
+	m.missed.check(ctx, r.Target, m.config.Logger)
 	keyed, err := m.applyRule(r)
 	if err != nil {
 		return Grant{}, err

@@ -62,7 +62,8 @@ type Config struct {
 	// store proxies: set them all before the first request, because the store treats an unknown proxy as gone. Defaults to none.
 	Log Log
 	// Logger gets what one Request.Owner does that concerns the others, and panics of a policy. At debug level it gets each decision about
-	// a target, such as a slowdown, whose wording may change. Defaults to none.
+	// a target, such as a slowdown, whose wording may change. Defaults to none, except that
+	// warnings about a mistaken configuration go to [slog.Default].
 	Logger *slog.Logger
 }
 

@@ -120,6 +120,7 @@ func (m *Memory) SetTargets(rules []Rule) error {
 	defer m.unlock()
 	now := m.advance()
 	m.rules.replace(next)
+	m.missed.watch(rules)
 	m.index.DropOrders()
 	m.throttle.forget(m.rules.isFixed)
 	m.throttle.adjust(now)

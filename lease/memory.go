@@ -63,6 +63,7 @@ type Memory struct {
 	requests   requestTable
 	sessions   sessionTable
 	rules      ruleSet
+	missed     missedRules // needs no lock
 	cooldowns  cooldownTable
 	failures   failureTable
 	owners     ownerTable
@@ -113,6 +114,7 @@ func NewMemory(c Config) (*Memory, error) {
 		log:      logBuffer{log: c.Log},
 	}
 	m.rules = newRuleSet(&m.config, c)
+	m.missed.watch(c.Targets)
 	m.sessions = sessionTable{byID: map[string]*session{}, ttl: complete.MaxTTL, touched: &m.touched, log: &m.log}
 	m.cooldowns = cooldownTable{named: map[string]*exit{}, private: map[*exit]struct{}{}, early: earlyTrials{}, index: m.index, touched: &m.touched, log: &m.log}
 	m.owners = ownerTable{byName: map[string]*owner{}, members: m.members, index: m.index, waiting: &m.waiting}

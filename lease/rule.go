@@ -20,7 +20,8 @@ import (
 // suffix. Each target under a suffix has its own limits. No rule applies to the empty target.
 type Rule struct {
 	// Name is a target, or a suffix such as "*.example.com", which also matches example.com. "*" matches every target.
-	// Required.
+	// Transports and gateways use the registrable domain as the target by default, so write "example.com"
+	// for www.example.com. The store warns at the first request that misses a rule in this way. Required.
 	Name string
 	// MaxPerProxy is how many leases for the target one proxy may have concurrently. Defaults to no limit.
 	MaxPerProxy int

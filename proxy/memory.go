@@ -17,7 +17,8 @@ import (
 // MemoryConfig configures a [Memory].
 type MemoryConfig struct {
 	// Fleet is the identity from which UIDs are derived, together with the name: the same name in the same fleet has the
-	// same UID, even if all records were lost. Defaults to a random one.
+	// same UID, even if all records were lost. Set it to the Fleet of the fleet or service, which warns
+	// otherwise if it has providers. Defaults to a random one, with which lost records double the instances.
 	Fleet string
 	// Secrets resolve the references of specs; [Logins] suffice for passwords. Defaults to none.
 	Secrets Secrets

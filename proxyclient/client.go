@@ -55,7 +55,8 @@ type Config struct {
 	// Metrics receives the series of the fleet and its requests; see [metrics.Config.Registerer]. Defaults to a private registry, which
 	// [service.Service.MetricsHandler] serves.
 	Metrics *metrics.Process
-	// Logger gets a line for each event that an operator would act on. Defaults to none.
+	// Logger gets a line for each event that an operator would act on. Defaults to none, except that
+	// warnings about a mistaken configuration go to [slog.Default].
 	Logger *slog.Logger
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/proxyfleet/fleet/discovery"
 	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/internal/custom/stuck"
+	"github.com/proxyfleet/fleet/internal/defaultlog"
 	"github.com/proxyfleet/fleet/internal/file/misplaced"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/listsource"
@@ -117,7 +118,8 @@ type Config struct {
 	// Metrics has the series of the fleet from [New] until [Service.Close]. It takes one service at a time. Defaults to new
 	// metrics with a registry of their own.
 	Metrics *metrics.Process
-	// Logger gets one line for each event that an operator would act on. Defaults to none.
+	// Logger gets one line for each event that an operator would act on. Defaults to none, except that
+	// warnings about a mistaken configuration go to [slog.Default].
 	Logger *slog.Logger
 	// TracerProvider makes the spans. Defaults to none.
 	TracerProvider trace.TracerProvider
@@ -212,7 +214,7 @@ func (c Config) inMemory() bool { return c.StateFile == "" && c.Store == nil }
 func (c Config) withDefaults(f files) Config {
 	c.ShutdownTimeout = cmp.Or(c.ShutdownTimeout, stuck.DefaultTimeout)
 	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
+		c.Logger = defaultlog.None()
 	}
 	if c.TracerProvider == nil {
 		c.TracerProvider = noop.NewTracerProvider()

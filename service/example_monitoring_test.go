@@ -73,7 +73,7 @@ func (c *countedLeases) Acquire(ctx context.Context, r lease.Request) (lease.Gra
 
 // The owner of a started service learns that it has stopped, and why.
 func ExampleService_Done() {
-	s, err := service.Start(context.Background(), service.Config{Fleet: "crawl", Store: lostDatabase{proxy.NewMemory(proxy.MemoryConfig{})}})
+	s, err := service.Start(context.Background(), service.Config{Fleet: "crawl", Store: lostDatabase{proxy.NewMemory(proxy.MemoryConfig{Fleet: "crawl"})}})
 	must(err)
 	defer s.Close()
 	<-s.Done()

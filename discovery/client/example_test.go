@@ -62,7 +62,7 @@ func fleet() http.Handler {
 		MaxLeases:  10,
 		Healthy:    true,
 	})
-	handler, err := discovery.New(discovery.Config{Proxies: proxy.NewMemory(proxy.MemoryConfig{}), Leases: leases})
+	handler, err := discovery.New(discovery.Config{Proxies: proxy.NewMemory(proxy.MemoryConfig{Fleet: "crawl"}), Leases: leases})
 	if err != nil {
 		log.Fatal(err)
 	}

@@ -30,7 +30,7 @@ func withJournal(t *testing.T, names string, h func(name string, w http.Response
 	f := newFixture(t)
 	j := &journal{Memory: f.store}
 	var err error
-	f.api, err = discovery.New(discovery.Config{Proxies: proxy.NewMemory(proxy.MemoryConfig{}), Leases: j})
+	f.api, err = discovery.New(discovery.Config{Proxies: proxy.NewMemory(proxy.MemoryConfig{Fleet: "crawl"}), Leases: j})
 	testenv.Check(t, err)
 	for name := range strings.FieldsSeq(names) {
 		f.add(name, func(w http.ResponseWriter, r *http.Request) { h(name, w, r) })

@@ -51,7 +51,7 @@ func newLedger(fleet string) (*ledger, error) {
 		return nil, err
 	}
 	l := &ledger{store: remote, entries: map[string]*entry{}}
-	api, err := discovery.New(discovery.Config{Proxies: proxy.NewMemory(proxy.MemoryConfig{}), Leases: l})
+	api, err := discovery.New(discovery.Config{Proxies: proxy.NewMemory(proxy.MemoryConfig{Fleet: "crawl"}), Leases: l})
 	if err != nil {
 		return nil, err
 	}

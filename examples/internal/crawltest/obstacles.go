@@ -41,7 +41,7 @@ func Obstacles(t testing.TB) string {
 			Name: name, Scheme: "http", Host: "127.0.0.1", Port: port, User: secret.New("crawler"), Password: secret.New("p:a@s planted"),
 		}})
 	}
-	api, err := discovery.New(discovery.Config{Proxies: proxy.NewMemory(proxy.MemoryConfig{}), Leases: leases})
+	api, err := discovery.New(discovery.Config{Proxies: proxy.NewMemory(proxy.MemoryConfig{Fleet: "crawl"}), Leases: leases})
 	testenv.Check(t, err)
 	t.Cleanup(func() {
 		if open := leases.Counts(); len(open) > 0 {
