@@ -26,7 +26,7 @@ type Config struct {
 	Providers map[string]provider.Provider
 	// Live returns all records by UID, including those being deleted. The result must be complete and no older than the call, so it cannot
 	// come from a cache: the instance of an omitted record may be deleted. Live is called concurrently, after each provider's list and
-	// before each deletion, and must return when its context ends. Required.
+	// before each deletion, and must return when its context ends. [LiveFrom] makes it from a store. Required.
 	Live func(context.Context) (map[string]Held, error)
 	// Ownership returns which instances of a provider, by its name, may be deleted. It is the function that the fleet has. Defaults to
 	// the zero value for all providers.

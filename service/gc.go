@@ -34,7 +34,7 @@ func newCollector(c Config, unguarded proxy.Store, providers map[string]provider
 	s, err := gc.New(gc.Config{
 		Fleet:           c.Fleet,
 		Providers:       providers,
-		Live:            live(c.Store),
+		Live:            gc.LiveFrom(c.Store),
 		Ownership:       ledger.Ownership,
 		Restricted:      restricted(unguarded, c.Logger),
 		AllowRestricted: c.GC.AllowRestricted,
@@ -55,22 +55,6 @@ func restricted(store proxy.Store, log *slog.Logger) bool {
 	}
 	s, ok := decorator.As[restrictable](store)
 	return ok && s.Restricted()
-}
-
-// live derives from the store which instances garbage collection must keep.
-func live(store proxy.Store) func(context.Context) (map[string]gc.Held, error) {
-	return func(ctx context.Context) (map[string]gc.Held, error) {
-		records, err := store.Live(ctx)
-		if err != nil {
-			return nil, err
-		}
-		held := make(map[string]gc.Held, len(records))
-		for uid, r := range records {
-			held[uid] = gc.Held{Key: r.Key.String(), External: r.Mode == proxy.External, Deleting: r.Deleting,
-				Provider: r.Instance.Provider, ID: r.Instance.FullID(), Incarnation: r.Instance.Incarnation}
-		}
-		return held, nil
-	}
 }
 
 // sweeper adapts a [gc.Sweeper] to the types of the API.

@@ -1,0 +1,24 @@
+package gc
+
+import (
+	"context"
+
+	"github.com/proxyfleet/fleet/proxy"
+)
+
+// LiveFrom returns [Config.Live] for the store of a fleet. If the store shows only some of the fleet's
+// records, also set [Config.Restricted].
+func LiveFrom(store proxy.Store) func(context.Context) (map[string]Held, error) {
+	return func(ctx context.Context) (map[string]Held, error) {
+		records, err := store.Live(ctx)
+		if err != nil {
+			return nil, err
+		}
+		held := make(map[string]Held, len(records))
+		for uid, r := range records {
+			held[uid] = Held{Key: r.Key.String(), External: r.Mode == proxy.External, Deleting: r.Deleting,
+				Provider: r.Instance.Provider, ID: r.Instance.FullID(), Incarnation: r.Instance.Incarnation}
+		}
+		return held, nil
+	}
+}
