@@ -25,6 +25,8 @@ import (
 )
 
 // Config configures a [Fleet].
+// Fleet and Store are required. Most programs add only HealthCheck, Logger and, to create proxies,
+// Providers.
 type Config struct {
 	// Fleet is the identity of this installation: 1 to 63 characters of [a-z0-9-]. It marks every instance, so it must stay
 	// the same for as long as there are any, and no other installation may have it. Required.

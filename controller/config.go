@@ -17,6 +17,7 @@ import (
 const FleetAnnotation = "crawl.example.com/fleet"
 
 // Config configures a [Store].
+// REST is required. Most programs add only Fleet and Namespace.
 type Config struct {
 	// REST configures the connection to the API server. If its QPS is zero, the limit is 500 requests per second with a burst of
 	// 1000, because client-go's default would take half an hour to write 10,000 proxies. Required.

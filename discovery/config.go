@@ -21,6 +21,8 @@ import (
 )
 
 // Config configures the handler. Its functions must be safe for concurrent use.
+// Proxies and Leases are required, and most programs add only Token. A service sets the fields that
+// connect it to a fleet.
 type Config struct {
 	// Proxies holds the records that the API shows and annotates. Required.
 	Proxies proxy.Store

@@ -43,6 +43,8 @@ const (
 )
 
 // Config configures a [Gateway].
+// Most programs set Store and Ports, Tokens unless they listen on loopback, and Inspect with CA to see
+// refusals in HTTPS.
 type Config struct {
 	// Store grants the leases: a [lease.Memory], or a client of a fleet's API. If it is a
 	// [github.com/proxyfleet/fleet/traffic.Sink], it gets the counts of requests and bytes. Required.

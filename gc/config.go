@@ -19,6 +19,7 @@ import (
 var ErrRestricted = errors.New("gc: the store shows only some of the records, and instances of the others would count as orphans")
 
 // Config configures a [Sweeper].
+// Most programs set only Fleet, Providers, Live and Logger.
 type Config struct {
 	// Fleet is the identity of the installation: only instances with this mark are ever deleted. Required.
 	Fleet string

@@ -14,6 +14,7 @@ import (
 const DefaultWorkers = 256
 
 // Config configures an [Engine].
+// Most programs set only Prober, to an [HTTPProber].
 type Config struct {
 	// Prober makes the probes. Required.
 	Prober Prober

@@ -11,6 +11,8 @@ import (
 const defaultMaxCooldown = 6 * time.Hour
 
 // Config configures a [Memory]. The zero value is valid.
+// The everyday fields are Targets, Policy, Log and Logger. The callbacks are for a program that probes
+// the proxies itself.
 type Config struct {
 	// DefaultTTL is the TTL of requests that name none. Defaults to 5 minutes, or to MaxTTL if that is shorter.
 	DefaultTTL time.Duration

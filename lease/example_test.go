@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"net/netip"
 	"strconv"
+	"time"
 
 	"github.com/proxyfleet/fleet/lease"
 )
@@ -111,6 +112,43 @@ func ExamplePolicy() {
 	// home
 	// home
 	// gift
+}
+
+// Do leases a proxy for one request of any HTTP client, and reports the result.
+func ExampleDo() {
+	server := pretendProxy()
+	defer server.Close()
+	store, err := lease.NewMemory(lease.Config{})
+	if err != nil {
+		fmt.Println(err)
+		return
+	}
+	store.Set(lease.Candidate{Key: "default/one", Endpoint: endpointOf(server), MaxLeases: 10, Healthy: true})
+
+	for _, site := range []string{"news.test", "shop.test"} {
+		fetch := func(_ context.Context, p lease.Endpoint) (lease.Response, error) {
+			client := &http.Client{Transport: &http.Transport{Proxy: http.ProxyURL(p.RevealURL())}, Timeout: time.Minute}
+			defer client.CloseIdleConnections() // a crawler would keep one client for each proxy
+			resp, err := client.Get("http://" + site + "/")
+			if err != nil {
+				return lease.Response{}, err
+			}
+			defer resp.Body.Close()
+			return lease.Response{Status: resp.StatusCode, RetryAfter: resp.Header.Get("Retry-After")}, nil
+		}
+
+		switch err := lease.Do(context.Background(), store, lease.Request{Target: site}, fetch); {
+		case errors.Is(err, lease.ErrRefused):
+			fmt.Println(site, "refused") // call Do again for another proxy
+		case err != nil:
+			fmt.Println(site, err)
+		default:
+			fmt.Println(site, "fetched")
+		}
+	}
+	// Output:
+	// news.test fetched
+	// shop.test refused
 }
 
 // pretendProxy answers for every site itself, and has been banned by the shop.

@@ -67,6 +67,8 @@ type Store interface {
 }
 
 // Request describes the leases to acquire. The zero value asks for any proxy, for the store's default TTL.
+// Most callers need only Target, Wait, Selector and Session. A retry loop around [Do] also sets
+// Attempt.
 type Request struct {
 	// ID makes the request idempotent: while its leases are open, the same request with the same ID gets them again. Use a unique
 	// value, such as [crypto/rand.Text]. Defaults to none.
@@ -217,6 +219,8 @@ const (
 )
 
 // Report is the outcome of using a lease.
+// Most callers need only Outcome, RetryAfter and Detected, which lets the store learn a pace from a
+// refusal. [Do] sets them.
 type Report struct {
 	Outcome Outcome
 	// Target is what the outcome is about. Defaults to the lease's target.

@@ -18,6 +18,7 @@ import (
 const tick = time.Second
 
 // Config configures a [Controller].
+// Most programs set Sources, Proxies, Leases and Dir.
 type Config struct {
 	// Sources, Proxies and Leases are required.
 	Sources Store

@@ -29,6 +29,7 @@ type Store interface {
 }
 
 // ApplierConfig configures an [Applier].
+// Most programs set only Sources, Store and Secrets.
 type ApplierConfig struct {
 	// Sources are the files that Run follows.
 	Sources Sources

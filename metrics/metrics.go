@@ -44,6 +44,7 @@ var (
 )
 
 // Config configures [Metrics]. The zero value is valid.
+// Most programs set only Registerer.
 type Config struct {
 	// Version is that of the program, for proxyfleet_build_info. Defaults to "unknown".
 	Version string

@@ -25,6 +25,7 @@ const (
 )
 
 // Config configures a [Controller].
+// Pools, Members and Leases are required.
 type Config struct {
 	// Pools holds the pools. Required.
 	Pools Store

@@ -1,6 +1,15 @@
 // Package provider is the contract between the fleet and the backends that run instances: a cloud, a hypervisor, a cluster, or this
 // process.
 //
+//	providers, err := provider.Open(
+//		[]provider.Config{{Name: "cloud", Type: "gcp", Config: settings}}, // settings are JSON
+//		map[string]provider.Constructor{"gcp": gcp.New},
+//		provider.Environment{Fleet: "crawl"})
+//	if err != nil {
+//		return err
+//	}
+//	f, err := fleet.New(fleet.Config{Fleet: "crawl", Store: store, Providers: providers})
+//
 // A [Provider] creates, finds and deletes instances under names that are known in advance, and marks each with its fleet and proxy.
 // The fleet can therefore read everything about an instance back from the provider. The [Class] of an [Error] decides what the fleet
 // does next. Package providertest is the conformance suite, and docs/providers/writing.md is the guide.

@@ -131,6 +131,8 @@ func As[T any](p Provider) (T, bool) {
 }
 
 // Request describes the instance to create.
+// Every provider needs Name, Marks, Port and Credentials. A provider of VMs also reads Placement and
+// CloudInit.
 type Request struct {
 	// Name is the instance's name at the backend: see [Name].
 	Name  string

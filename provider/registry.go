@@ -20,6 +20,7 @@ import (
 var labelValue = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9._-]*[A-Za-z0-9])?$`)
 
 // Config configures one provider of a fleet.
+// Name and Type are required, and Config has the settings of that type.
 type Config struct {
 	// Name is the value of spec.provider: 1 to 63 letters, digits, '-', '_' and '.', beginning and ending with a letter or digit.
 	// Required.

@@ -15,6 +15,7 @@ import (
 )
 
 // MemoryConfig configures a [Memory].
+// Always set Fleet. Add Journal and Records to keep the records across restarts.
 type MemoryConfig struct {
 	// Fleet is the identity from which UIDs are derived, together with the name: the same name in the same fleet has the
 	// same UID, even if all records were lost. Set it to the Fleet of the fleet or service, which warns

@@ -32,6 +32,7 @@ import (
 )
 
 // Config configures a [Client]. Only Proxies is required.
+// The other everyday fields are ProbeURL, Rules and Logger.
 type Config struct {
 	// Proxies are URLs such as http://user:password@host:3128 or socks5h://host:1080. The forms host:port and
 	// host:port:user:password mean http. They may be the lines of a list file: comments, titles, headers, Markdown fences, SOCKS4

@@ -33,6 +33,8 @@ import (
 const unnamed = "memory"
 
 // Config configures a [Service]. It needs Documents, StateFile, both, or Store and Fleet.
+// For a list of proxies, most programs set Documents, LeaseFile, HealthCheck and Logger. To create
+// proxies, add Fleet, Exclusive, StateFile, Providers and ProviderTypes.
 type Config struct {
 	// Fleet is the identity that marks every instance: 1 to 63 characters of [a-z0-9-]. It must not change, and no other
 	// installation may use it. Set it if instances outlive the process, so that they are found even if the state file is lost.

@@ -18,6 +18,7 @@ import (
 )
 
 // Config configures a [Client].
+// Most programs set only BaseURL and Token.
 type Config struct {
 	// BaseURL is the URL of the API, such as http://127.0.0.1:8090. It may include a path prefix. Required.
 	BaseURL string

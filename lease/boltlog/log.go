@@ -31,6 +31,7 @@ import (
 )
 
 // Config configures a [Log].
+// Most programs set only Path.
 type Config struct {
 	// Path is the path of the file. A missing file is created, readable only by its owner; its directory must exist. Required.
 	Path string

@@ -19,6 +19,7 @@ import (
 )
 
 // Config configures a [Transport]. Only Store is required.
+// The other everyday fields are Session, Selector, Timeout and Retries.
 type Config struct {
 	// Store grants the leases: a [lease.Memory], or a client of a fleet's API.
 	Store lease.Store

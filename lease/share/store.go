@@ -31,6 +31,7 @@ import (
 const takeoverTerms = 3
 
 // Config configures a [Store].
+// Most programs set only Log.URL and Lease.Targets.
 type Config struct {
 	// Log names the engine and the store in it. Its URL is required, and its Logger serves the whole store.
 	Log valkeylog.Config

@@ -8,6 +8,7 @@ import (
 )
 
 // Config configures a [Log].
+// Most programs set only URL and Password.
 type Config struct {
 	// URL is valkey://[USER@]HOST[:PORT]/NAME[?OPTION=VALUE&…]. The scheme redis means the same; valkeys and rediss add TLS.
 	// Processes with the same NAME share one log. HOST may be a node of a cluster. Required. The options are:

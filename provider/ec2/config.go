@@ -16,6 +16,7 @@ import (
 )
 
 // Config holds the settings of this provider. Choices that cost money have no default.
+// Start with Region, Provisioning, Address and SecurityGroups.
 type Config struct {
 	// Region is the region of all instances, such as "eu-central-1". Another region needs another provider. Required.
 	Region string `json:"region"`

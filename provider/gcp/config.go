@@ -13,6 +13,7 @@ import (
 )
 
 // Config holds the settings of this provider. Choices that cost money have no default.
+// Start with Project, Provisioning and Address.
 type Config struct {
 	// Project is the ID of the Google Cloud project in which machines are created. Changing it does not move existing machines.
 	// Required.

@@ -10,6 +10,7 @@ import (
 )
 
 // Config holds the settings of this provider.
+// Start with Addresses.
 type Config struct {
 	// Addresses are the listen addresses, one per instance: single addresses, ranges such as "127.0.0.10-127.0.0.29", and prefixes
 	// such as "127.0.0.16/28", of which every address is used. At most 65,536. Required.

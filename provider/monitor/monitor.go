@@ -21,6 +21,7 @@ import (
 const minInterval = 10 * time.Second
 
 // Config configures a [Monitor].
+// Most programs set only Providers and Logger.
 type Config struct {
 	// Providers are the providers to check, by name. Checks bypass decorators, so they are not counted or traced as calls. Defaults to
 	// none.

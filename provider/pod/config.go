@@ -19,6 +19,7 @@ import (
 )
 
 // Config holds the settings of this provider.
+// Start with Namespace.
 type Config struct {
 	// Namespace is where pods are created and listed. Required.
 	Namespace string `json:"namespace"`

@@ -15,6 +15,7 @@ import (
 )
 
 // Config holds the settings of this provider.
+// Start with Endpoints, TokenID, TokenFile, Nodes, Storage and SeedStorage.
 type Config struct {
 	// Endpoints are URLs of nodes of one cluster, such as "https://pve1:8006". If one fails, the next is used. Required.
 	Endpoints []string `json:"endpoints"`

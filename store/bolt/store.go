@@ -26,6 +26,7 @@ import (
 )
 
 // Config configures a [Store].
+// Most programs set Path and Fleet.
 type Config struct {
 	// Path is the path of the file. A missing file is created, readable only by its owner; its directory must exist. Required.
 	Path string
