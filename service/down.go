@@ -13,7 +13,9 @@ import (
 	"github.com/proxyfleet/fleet/internal/custom/guarded"
 	"github.com/proxyfleet/fleet/internal/custom/panics"
 	"github.com/proxyfleet/fleet/internal/custom/stuck"
+	"github.com/proxyfleet/fleet/internal/defaultlog"
 	"github.com/proxyfleet/fleet/internal/file/boltfile"
+	"github.com/proxyfleet/fleet/pool"
 	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/service/internal/owners"
@@ -32,16 +34,18 @@ type DownOptions struct {
 	Timeout time.Duration
 }
 
-// Down deletes the instances that [Config.StateFile] records, and removes its Managed proxies and its pools. It takes the Config of
-// [Start], and fails while a service holds the file. It creates no instance and no state file, and leaves External proxies and the lease
-// file as they are, so the next Start builds the fleet anew.
+// Down deletes the instances that [Config.StateFile] or [Config.Store] records, and removes its Managed
+// proxies and its pools. It takes the Config of [Start]. It creates no instance and no state file, and
+// leaves External proxies and the lease file as they are, so the next Start builds the fleet anew.
+//
+// Close the service first. Down fails while a service holds the file, but cannot tell whether one uses a
+// Store. A Store must have the method Delete of [proxy.Declarer]. Pass its Pools and Owners too.
 //
 // Down returns nil only if the providers have no instance of the fleet left. Otherwise its error names each one. A record stays until its
 // instance is proven absent, so Down may be interrupted and called again. Another installation may have the same identity, so an
-// instance that is foreign or that the file does not record is deleted only with [Config.Adopt], and only if it is listed at the start.
+// instance that is foreign or has no record is deleted only with [Config.Adopt], and only if it is listed at the start.
 func Down(ctx context.Context, c Config, o DownOptions) (err error) {
-	err = errors.Join(c.validate(), refuse(c.StateFile == "", "StateFile", "is required"), refuse(o.Timeout < 0, "DownOptions.Timeout", "must not be negative"))
-	if err != nil {
+	if err := errors.Join(c.validate(), c.validateDown(o)); err != nil {
 		return fmt.Errorf("service: configuration: %w", err)
 	}
 	if c, _, err = c.withDocuments(); err != nil {
@@ -53,7 +57,12 @@ func Down(ctx context.Context, c Config, o DownOptions) (err error) {
 	}
 	defer func() { err = errors.Join(err, f.close(err)) }()
 	t := teardown.Teardown{Records: "the state file " + c.StateFile, Confirm: o.Confirm, Progress: o.Progress, Timeout: cmp.Or(o.Timeout, teardown.DefaultTimeout)}
-	if f.state == nil {
+	switch {
+	case c.Store != nil && len(c.Providers) == 0:
+		return errors.New("service: configuration: Providers: is required with Store, to find the instances")
+	case c.Store != nil:
+		t.Records = "Config.Store"
+	case f.state == nil:
 		if c.Fleet == "" || len(c.Providers) == 0 {
 			return fmt.Errorf("state file %s: %w, and finding instances without it needs a fleetID and a provider", c.StateFile, fs.ErrNotExist)
 		}
@@ -61,6 +70,11 @@ func Down(ctx context.Context, c Config, o DownOptions) (err error) {
 		c.StateFile = ""
 	}
 	c = c.withDefaults(f)
+	return runTeardown(ctx, c, t)
+}
+
+// runTeardown connects a teardown to the providers and stores of c, and runs it.
+func runTeardown(ctx context.Context, c Config, t teardown.Teardown) error {
 	providers, err := provider.Open(c.Providers, c.ProviderTypes, c.providerEnvironment())
 	if err != nil {
 		return err
@@ -69,14 +83,35 @@ func Down(ctx context.Context, c Config, o DownOptions) (err error) {
 	for name, p := range providers {
 		providers[name] = provider.WithTracing(guarded.Provider(name, p, guard, calls), name, c.TracerProvider)
 	}
-	t.Store, _ = c.Store.(*proxy.Memory) // with or without a file
-	t.Pools = c.Pools
+	store, _ := c.Store.(deleter) // see validateDown
+	t.Delete = func(ctx context.Context, k proxy.Key) (err error) {
+		defer guard.Recover(panics.ProxyStore, "Delete", &err)
+		return store.Delete(ctx, k)
+	}
+	t.Store = guarded.Store(c.Store, guard, calls)
+	t.Pools = cmp.Or[pool.Declarer](c.Pools, pool.NewMemory(nil))
 	t.Adopt = c.Adopt
-	t.Ledger = owners.New(owners.Config{Exclusive: c.Exclusive, Providers: providers, Records: c.Store, Stores: c.ownerStores(guard)})
+	t.Ledger = owners.New(owners.Config{Exclusive: c.Exclusive, Providers: providers, Records: t.Store, Stores: c.ownerStores(guard)})
 	t.Fleet = fleet.Config{
 		Fleet: c.Fleet, Providers: providers, Intervals: c.Intervals, ShutdownTimeout: c.ShutdownTimeout, Logger: c.Logger, TracerProvider: c.TracerProvider,
 	}
 	return t.Run(ctx)
+}
+
+// deleter is a store that Down can use.
+type deleter interface {
+	Delete(ctx context.Context, k proxy.Key) error
+}
+
+func (c Config) validateDown(o DownOptions) error {
+	_, deletes := c.Store.(deleter)
+	adoptsHidden := c.Adopt && !c.GC.AllowRestricted && restricted(c.Store, defaultlog.ForMistakes(c.Logger))
+	return errors.Join(
+		refuse(c.inMemory(), "StateFile", "is required without Store"),
+		refuse(c.Store != nil && !deletes, "Store", "needs the method Delete of proxy.Declarer; a wrapper must pass it on"),
+		refuse(adoptsHidden, "Adopt", "would delete the instances of the records that the restricted Store hides: set GC.AllowRestricted if there are none"),
+		refuse(o.Timeout < 0, "DownOptions.Timeout", "must not be negative"),
+	)
 }
 
 // openExistingState opens the state file, unless there is none.

@@ -33,6 +33,8 @@ import (
 	"github.com/proxyfleet/fleet/health"
 	"github.com/proxyfleet/fleet/lease"
 	"github.com/proxyfleet/fleet/lease/leasehttp"
+	"github.com/proxyfleet/fleet/pool"
+	"github.com/proxyfleet/fleet/provider"
 	"github.com/proxyfleet/fleet/proxy"
 	"github.com/proxyfleet/fleet/proxyclient"
 	"github.com/proxyfleet/fleet/reconcile"
@@ -44,6 +46,8 @@ var (
 	urls      []string
 	store     fleet.Store
 	providers map[string]fleet.Provider
+	newCloud  provider.Constructor
+	settings  []byte
 	stopped   chan error
 	leases    lease.Store
 	fetch     func(context.Context, string, string) (int, string, error)

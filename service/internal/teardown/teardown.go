@@ -23,14 +23,18 @@ const (
 	DefaultTimeout = 10 * time.Minute
 	// lastRetry bounds the backoff, so that a host that returns is noticed before the timeout.
 	lastRetry = 15 * time.Second
+	// storeTimeout bounds each read or change of the stores.
+	storeTimeout = 30 * time.Second
 )
 
 // Teardown ends a fleet. No other writer may use its stores.
 type Teardown struct {
 	// Fleet configures the reconciler, except for its store.
 	Fleet fleet.Config
-	Store *proxy.Memory
-	Pools pool.Store
+	Store proxy.Store
+	// Delete deletes a record of Store.
+	Delete func(context.Context, proxy.Key) error
+	Pools  pool.Declarer
 	// Ledger says which instances may be deleted. Run loads it.
 	Ledger *owners.Ledger
 	// Adopt also deletes the listed instances that are foreign or have no record.
@@ -130,19 +134,35 @@ func (t *Teardown) deletable(p *proxy.Proxy) bool {
 	return !hasInstance(p) || t.Fleet.Providers[p.Status.Instance.Provider] != nil
 }
 
-// managed returns the records that may have or get an instance.
+// managed returns the records that may have or get an instance, in the order of their keys. It asks
+// Live, because List may come from a cache that lacks a record.
 func (t *Teardown) managed(ctx context.Context) (records []*proxy.Proxy, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
 	all, err := proxy.View(ctx, t.Store)
 	if err != nil {
 		return nil, err
 	}
+	unlisted, err := t.Store.Live(ctx)
+	if err != nil {
+		return nil, err
+	}
+
 	for _, p := range all.All() {
-		if p.Spec.Mode != proxy.External || p.Status.Instance.ID != "" {
+		if isManaged(proxy.HeldBy(p)) {
 			records = append(records, p.Clone())
+			delete(unlisted, p.UID)
+		}
+	}
+	for _, held := range unlisted {
+		if isManaged(held) {
+			return nil, fmt.Errorf("the store has %v, but does not list it yet: stop its other writers, and run down again", held.Key)
 		}
 	}
 	return records, nil
 }
+
+func isManaged(h proxy.Held) bool { return h.Mode != proxy.External || h.Instance.ID != "" }
 
 // withInstances returns copies of the records whose deletion asks a provider.
 func withInstances(records []*proxy.Proxy) (with []*proxy.Proxy) {
@@ -178,15 +198,57 @@ func (t *Teardown) newFleet(records []*proxy.Proxy) (*fleet.Fleet, error) {
 // undeclare begins all deletions. The pools come last, so that an interruption leaves no live member without its pool.
 func (t *Teardown) undeclare(ctx context.Context, records []*proxy.Proxy) error {
 	for _, p := range records {
-		if err := t.Store.Delete(ctx, p.Key); err != nil {
+		if err := t.deleteRecord(ctx, p.Key); err != nil {
 			return err
 		}
 	}
+
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	if err := t.verifyDeleting(ctx); err != nil {
+		return err
+	}
+
 	pools, err := t.Pools.List(ctx)
 	for _, p := range pools {
-		err = errors.Join(err, t.Pools.Remove(ctx, p))
+		if failure := t.removePool(ctx, p.Key); !errors.Is(failure, proxy.ErrNotFound) {
+			err = errors.Join(err, failure)
+		}
 	}
 	return err
+}
+
+func (t *Teardown) deleteRecord(ctx context.Context, k proxy.Key) error {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	return t.Delete(ctx, k)
+}
+
+// verifyDeleting returns an error if a record is still declared, for which the reconciler could create
+// an instance.
+func (t *Teardown) verifyDeleting(ctx context.Context) error {
+	live, err := t.Store.Live(ctx)
+	if err != nil {
+		return err
+	}
+	for _, held := range live {
+		if isManaged(held) && !held.Deleting {
+			return fmt.Errorf("%v is still declared after the deletions: stop the other writers of the store, and call Down again", held.Key)
+		}
+	}
+	return nil
+}
+
+// removePool deletes a pool first, because a store may remove only a pool that is being deleted.
+func (t *Teardown) removePool(ctx context.Context, k proxy.Key) error {
+	if err := t.Pools.Delete(ctx, k); err != nil {
+		return err
+	}
+	p, err := t.Pools.Get(ctx, k)
+	if err != nil {
+		return err
+	}
+	return t.Pools.Remove(ctx, p)
 }
 
 // await returns the records that are left at the timeout, or when none of them can be deleted.
