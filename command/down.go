@@ -71,7 +71,7 @@ func newDown(types map[string]ProviderType) *cobra.Command {
 			StateFile: d.statePath(), ProviderDir: d.providerDir(), ProviderTypes: constructors(types), Adopt: adopt,
 		}
 		if err := service.Down(ctx, c, service.DownOptions{Confirm: confirm, Progress: report.progress, Timeout: timeout}); err != nil {
-			return cli.Interrupted(ctx, err)
+			return cli.Interrupted(ctx, downError{err})
 		}
 		if declared := configuration(set); outlives(declared, types) {
 			if err := d.checkFormerID(ctx, declared.FleetID, cmd.ErrOrStderr()); err != nil {
@@ -82,6 +82,21 @@ func newDown(types map[string]ProviderType) *cobra.Command {
 		return nil
 	}
 	return cmd
+}
+
+// downError is an error of [service.Down] that names flags and manifest fields in place of Go fields.
+type downError struct{ error }
+
+func (e downError) Unwrap() error { return e.error }
+
+func (e downError) Error() string {
+	return strings.NewReplacer(
+		"call Down", "run down",
+		"the same Config", "the same files and flags",
+		"Config.Adopt", "--adopt",
+		"Config.Fleet", "fleetID",
+		"StateFile or Store", "state file",
+	).Replace(e.error.Error())
 }
 
 // checkFormerID is for a teardown that has found no instance left. That may be due to an edit of the fleetID, because providers list

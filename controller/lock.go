@@ -186,7 +186,7 @@ func (l *lock) create(ctx context.Context) error {
 	l.hold(lease)
 	err := l.send(ctx, l.leases.Post().Body(lease))
 	if apierrors.IsNotFound(err) {
-		return fmt.Errorf("%w: create the namespace, or have the election in another one (--leader-election-namespace)", err)
+		return fmt.Errorf("%w: create the namespace, or have the election in another one (--leader-election-namespace; in Go, ElectorConfig.Namespace)", err)
 	}
 	return err
 }

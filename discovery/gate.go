@@ -82,7 +82,7 @@ func (g *gate) foreignHost(rt route, r *http.Request) *problem {
 			"without a token this is only for requests to localhost: give the fleet a token to serve others"}
 	case local != nil && local.IP.IsLoopback() && !hostheader.Allowed(g.hosts, r.Host):
 		return &problem{http.StatusForbidden, wire.HostNotAllowed,
-			"without a token the server answers only requests to localhost: allow the name of a reverse proxy by --allow-host, or set a token"}
+			"without a token the server answers only requests to localhost: allow the name of a reverse proxy by --allow-host (in Go, AllowedHosts), or set a token"}
 	}
 	return nil
 }

@@ -25,7 +25,7 @@ import (
 const maxReason = 400
 
 // timeoutHint ends the text of a timeout.
-const timeoutHint = " (--gateway-timeout sets this limit, or --timeout of a separate gateway)"
+const timeoutHint = " (--gateway-timeout sets this limit, or --timeout of a separate gateway; in Go, Config.Timeout)"
 
 // refusal is an answer of the gateway itself, in place of a tunnel or a response.
 type refusal struct {

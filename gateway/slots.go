@@ -13,7 +13,7 @@ const handoverTime = 10 * time.Millisecond
 func (g *Gateway) takeSlot(ctx context.Context) bool {
 	return g.awaitSlot(ctx, nil, func() {
 		if g.full.due() {
-			g.cfg.Logger.Warn("the connection limit of the gateway is reached: new clients wait; raise --gateway-max-connections, or start further gateways",
+			g.cfg.Logger.Warn("the connection limit of the gateway is reached: new clients wait; raise --gateway-max-connections (in Go, MaxConnections), or start further gateways",
 				"limit", g.cfg.MaxConnections)
 		}
 		g.idle.dismissUsed()

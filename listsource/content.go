@@ -92,7 +92,8 @@ func (c *content) parse(source proxy.Key, s Spec) (_ *list, err error) {
 	entries, warnings := collector.Finish(source.Name + "\n")
 	l.entries = slices.DeleteFunc(entries, func(e listformat.Named) bool { return c.Downloaded && c.refuses(e.Endpoint.Host, s.AllowInternal) })
 	if n := len(entries) - len(l.entries); n > 0 {
-		err := fmt.Errorf("skipped %d of %d entries for their internal addresses: spec.allowInternal or --proxies-allow-internal accepts private ones", n, len(entries))
+		err := fmt.Errorf("skipped %d of %d entries for their internal addresses: "+
+			"spec.allowInternal or --proxies-allow-internal (in Go, AllowInternal) accepts private ones", n, len(entries))
 		if len(l.entries) == 0 {
 			return nil, err
 		}
@@ -117,7 +118,7 @@ func (l *list) addsTo(last *list) bool {
 // is the operator's choice: refusing it would keep the traffic on proxies that nothing names any more.
 func (l *list) checkAgainst(had int, last *list, s Spec, allowDelete int, mayShrink bool) error {
 	lost := max(1, had-len(l.entries))
-	remedy := fmt.Sprintf("if that is intended, set spec.allowDelete or --allow-delete to %d", lost)
+	remedy := fmt.Sprintf("if that is intended, set spec.allowDelete or --allow-delete to %d (in Go, AllowDelete)", lost)
 	switch {
 	case had == 0, l.place != last.place, lost <= max(s.AllowDelete, allowDelete):
 		return nil

@@ -34,7 +34,7 @@ var (
 		`export|output|gid|single|count|countries|anonymity|timeout|ssl)$`)
 	keyParameter = regexp.MustCompile(`(?i)key|token|secret|auth|pass|pwd|sig`)
 
-	errInternal = errors.New("the answer redirects to an internal address: spec.allowInternal or --proxies-allow-internal accepts private ones")
+	errInternal = errors.New("the answer redirects to an internal address: spec.allowInternal or --proxies-allow-internal (in Go, AllowInternal) accepts private ones")
 )
 
 // vendor sends the requests of a source. Only the origin of the first URL gets its key: the header, the login and the query.

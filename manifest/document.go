@@ -67,7 +67,7 @@ func (b *builder) addDocument(at place, v any) {
 	if !ok {
 		problem := "must be an object with apiVersion and kind, not " + kindOf(v)
 		if _, text := v.(string); text {
-			problem += "; a list of proxies needs --proxies"
+			problem += "; a list of proxies needs --proxies (in Go, Sources.Lists)"
 		}
 		b.problems.add(at, errors.New(problem))
 		return

@@ -147,7 +147,7 @@ func TestBadDocuments(t *testing.T) {
 		}},
 		{"not an object", "- a\n---\nhello\n---\n3\n", []string{
 			inFirst + "must be an object with apiVersion and kind, not a list",
-			"fleet.yaml:3: document 2: must be an object with apiVersion and kind, not a string; a list of proxies needs --proxies",
+			"fleet.yaml:3: document 2: must be an object with apiVersion and kind, not a string; a list of proxies needs --proxies (in Go, Sources.Lists)",
 			"fleet.yaml:5: document 3: must be an object with apiVersion and kind, not a number without quotes",
 		}},
 		{"second document without a mark", `{"kind":"Proxy"}{"kind":"Proxy"}`, []string{inFirst + "continues after its end: begin each document with a line that holds only ---"}},

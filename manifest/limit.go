@@ -73,7 +73,7 @@ func (p *plan) checkDeletions(allow int) error {
 	for _, g := range []group{managedGroup, externalGroup, listedGroup} {
 		if n := len(deleted[g]); g.exceedsLimit(before[g], after[g], n) {
 			problems = append(problems, fmt.Errorf("%d of %d %s proxies would be deleted (such as %s), leaving %d, which looks like an accident: "+
-				"put them back, or start again with --allow-delete %d",
+				"put them back, or start again with --allow-delete %d (in Go, AllowDelete)",
 				n, before[g], g, strings.Join(deleted[g][:min(n, fewDeletions)], ", "), after[g], total))
 		}
 	}

@@ -64,7 +64,7 @@ func Down(ctx context.Context, c Config, o DownOptions) (err error) {
 		t.Records = "Config.Store"
 	case f.state == nil:
 		if c.Fleet == "" || len(c.Providers) == 0 {
-			return fmt.Errorf("state file %s: %w, and finding instances without it needs a fleetID and a provider", c.StateFile, fs.ErrNotExist)
+			return fmt.Errorf("state file %s: %w, and finding instances without it needs a Config.Fleet and a provider", c.StateFile, fs.ErrNotExist)
 		}
 		t.Records += ", which does not exist"
 		c.StateFile = ""

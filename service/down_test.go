@@ -166,7 +166,7 @@ func TestDownKeepsTheRecordsOfASilentHost(t *testing.T) {
 		l.run(c)
 		id, began := l.has(4)[0].ID, time.Now()
 		l.silent.Store(id)
-		l.down(c, id, "run down again")
+		l.down(c, id, "call Down again")
 		if took := time.Since(began); took > 11*time.Minute {
 			t.Errorf("it took %v", took)
 		}
@@ -219,7 +219,7 @@ func TestDownSparesAnotherFleetWithTheSameID(t *testing.T) {
 			inLab(t, func(l *lab) {
 				ours := before(l)
 				l.run(l.install("p"))
-				l.down(ours, "choose another fleetID")
+				l.down(ours, "choose another Config.Fleet")
 				l.down(ours, l.has(4)[0].ID)
 				if _, err := os.Stat(ours.StateFile); name == "no state file" && err == nil {
 					t.Error("a state file was created")

@@ -108,3 +108,17 @@ func TestDownWithOwnStoreReportsNoFalseSuccess(t *testing.T) {
 		})
 	}
 }
+
+func TestDownNamesTheFieldThatAdopts(t *testing.T) {
+	inLab(t, func(l *lab) {
+		c, owners := l.runOnJournal(mapJournal{}), new(flakyOwners)
+		owners.works.Store(true)
+		c.Store, c.Owners = mapJournal{}.open(), owners
+		l.down(c, "Config.Adopt")
+		l.has(3)
+
+		c.Adopt = true
+		l.down(c)
+		l.has(0)
+	})
+}

@@ -124,7 +124,7 @@ func TestMemberDoesNotYieldToAnUnmarkedInstance(t *testing.T) {
 func TestDownNamesUnrecordedInstancesWithItsOwnMark(t *testing.T) {
 	inLab(t, func(l *lab) {
 		c := l.oldState(true)
-		l.down(c, "this fleet's owner", "--adopt", l.has(4)[0].ID)
+		l.down(c, "this fleet's owner", "Config.Adopt", l.has(4)[0].ID)
 		l.has(4)
 
 		c.Adopt = true

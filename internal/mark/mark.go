@@ -22,7 +22,7 @@ const UnknownOwner = "0000000000000000"
 
 // Remedies tells an operator what to do about foreign instances.
 const Remedies = "if another fleet uses this fleetID, run down (in Kubernetes, delete your pools, sources and proxies), " +
-	"then choose another fleetID; if the other state is gone for good, start once with --adopt"
+	"then choose another fleetID; if the other state is gone for good, start once with --adopt (in Go, Adopt of service.Config)"
 
 // NewOwner returns a random owner.
 func NewOwner() string {

@@ -137,7 +137,8 @@ func load(db *bbolt.DB, cfg Config) (*Store, error) {
 func otherFleet(stored, declared string, instances int) error {
 	remedy := "declare the one that it belongs to, or name another file"
 	if instances > 0 {
-		remedy = fmt.Sprintf("declare the fleetID %q again, because only that finds its instances (%d); to change the ID, first delete them with down", stored, instances)
+		remedy = fmt.Sprintf("declare the fleetID %q again, because only that finds its instances (%d); to change the ID, first delete them with down "+
+			"(in Go, the field Fleet and service.Down)", stored, instances)
 	}
 	return fmt.Errorf("belongs to fleet %q, not to the declared %q: %s", stored, declared, remedy)
 }

@@ -18,7 +18,7 @@ var ErrProxy = errors.New("if this is the URL of a proxy and not of a list, put 
 
 // ErrPath is the error of [Path].
 var ErrPath = errors.New("is a URL or a proxy, not a path: put proxies into a file, one on each line, and name that file; " +
-	"the URL of a list belongs in --proxies, or in spec.url of a ProxySource")
+	"the URL of a list belongs in --proxies (in Go, Lists.URLs), or in spec.url of a ProxySource")
 
 var (
 	anyURL    = regexp.MustCompile(`://|(?i:^(https?|socks\w*):/)`) // filepath.Clean leaves one slash

@@ -133,7 +133,8 @@ func (s *scan) header(line string) *table {
 func (s *scan) checkLimits() error {
 	switch limit := cmp.Or(s.MaxEntries, DefaultMaxEntries); {
 	case s.entries > limit:
-		return fmt.Errorf("exceeds the limit of %d entries, counting each port of a range: shorten it, or raise --proxies-max-entries, or maxEntries of a source outside a cluster", limit)
+		return fmt.Errorf("exceeds the limit of %d entries, counting each port of a range: shorten it, "+
+			"or raise --proxies-max-entries (in Go, MaxEntries), or maxEntries of a source outside a cluster", limit)
 	case s.others > max(limit, DefaultMaxEntries):
 		return errors.Join(fmt.Errorf("has more than %d lines without a usable proxy: remove them", s.others-1), s.firstErr)
 	case len(s.headers) > maxHeaders:

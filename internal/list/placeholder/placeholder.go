@@ -31,7 +31,7 @@ var (
 // The mistakes in a login. They quote nothing, because any part of it may be secret.
 var (
 	ErrNotRotating = errors.New("the login has a placeholder, which is sent as it is because the proxy is not marked as rotating: " +
-		"add --proxies-rotating, or set rotating: true")
+		"add --proxies-rotating, or set rotating: true (in Go, Rotating)")
 	ErrUnknown = errors.New("the login has an unknown placeholder, which is sent as it is: use {id}, {country}, {COUNTRY} or {session}")
 )
 

@@ -124,7 +124,7 @@ func (b *backend) adopt(ctx context.Context, listed []provider.Instance) {
 		b.cfg.Logger.WarnContext(ctx, "instance adopted", "id", in.ID, "owner", ownerOf(in))
 	}
 	if len(foreign) == 0 {
-		b.cfg.Logger.WarnContext(ctx, "there is nothing to adopt: remove --adopt, or a later start takes over the instances of any fleet with this fleetID")
+		b.cfg.Logger.WarnContext(ctx, "there is nothing to adopt: remove --adopt (in Go, Adopt), or a later start takes over the instances of any fleet with this fleetID")
 	}
 }
 

@@ -27,7 +27,7 @@ type claims struct {
 
 func parse(text string) (c claims, _ error) {
 	if text != "" && (json.Unmarshal([]byte(text), &c) != nil || c.Self != "" && !mark.ValidOwner(c.Self)) {
-		return claims{}, fmt.Errorf("the stored owners are damaged: delete them, and start once with --adopt: %.64q", text)
+		return claims{}, fmt.Errorf("the stored owners are damaged: delete them, and start once with --adopt (in Go, Adopt): %.64q", text)
 	}
 	return c, nil
 }

@@ -29,9 +29,9 @@ func (t *Teardown) undeleted(left []*proxy.Proxy) error {
 	}
 	return errors.Join(
 		report("these instances may keep running, because their provider was renamed or removed", unknown,
-			"their records stay in "+t.Records+": configure the provider under that name, and run down again"),
+			"their records stay in "+t.Records+": configure the provider under that name, and call Down again"),
 		report(fmt.Sprintf("these instances may keep running, because their deletion was not confirmed within %v", t.Timeout), late,
-			"remove the cause, and run down again with the same files and flags"))
+			"remove the cause, and call Down again with the same Config"))
 }
 
 // leftovers returns the error for the instances of the fleet that are foreign or that none of the records names. It is nil if there
@@ -47,7 +47,7 @@ func (t *Teardown) leftovers(ctx context.Context, records []*proxy.Proxy) error 
 	unrecorded := map[bool][]string{} // by whether they have an owner
 	for _, l := range t.listAll(ctx) {
 		if l.err != nil {
-			errs = append(errs, fmt.Errorf("provider %q may have further instances; run down again when it answers: %w", l.provider, l.err))
+			errs = append(errs, fmt.Errorf("provider %q may have further instances; call Down again when it answers: %w", l.provider, l.err))
 		}
 		p := newRecorded(t.Fleet.Providers[l.provider], records)
 		for _, in := range l.instances {
@@ -64,13 +64,13 @@ func (t *Teardown) leftovers(ctx context.Context, records []*proxy.Proxy) error 
 			}
 		}
 	}
-	const remedy = "if they are yours, run down with the state file that records them, or with --adopt if that is gone for good; otherwise choose another fleetID"
-	running := fmt.Sprintf("these instances have the fleetID %q, and keep running, because they", t.Fleet.Fleet)
+	const remedy = "if they are yours, call Down with the StateFile or Store that records them, or with Config.Adopt if that is gone for good; otherwise choose another Config.Fleet"
+	running := fmt.Sprintf("these instances have the Config.Fleet %q, and keep running, because they", t.Fleet.Fleet)
 	return errors.Join(errors.Join(errs...),
 		report(running+" have another owner", foreign, remedy),
 		report(running+" are not in "+t.Records, unrecorded[false], remedy),
 		report(running+" are not in "+t.Records+", although they are marked with this fleet's owner", unrecorded[true],
-			"this state is probably a backup or a standby's: run down with the newest state file, or with --adopt if no server uses them"))
+			"this state is probably a backup or a standby's: call Down with the newest StateFile or Store, or with Config.Adopt if no server uses them"))
 }
 
 // report returns an error with a line for each instance, or nil if there is none.

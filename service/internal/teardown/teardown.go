@@ -156,7 +156,7 @@ func (t *Teardown) managed(ctx context.Context) (records []*proxy.Proxy, _ error
 	}
 	for _, held := range unlisted {
 		if isManaged(held) {
-			return nil, fmt.Errorf("the store has %v, but does not list it yet: stop its other writers, and run down again", held.Key)
+			return nil, fmt.Errorf("the store has %v, but does not list it yet: stop its other writers, and call Down again", held.Key)
 		}
 	}
 	return records, nil
@@ -267,7 +267,7 @@ func (t *Teardown) await(ctx context.Context, o *orphans) ([]*proxy.Proxy, error
 			return left, nil
 		}
 		if !pause.For(ctx, time.Second) {
-			return nil, fmt.Errorf("interrupted, so instances may keep running; run down again with the same flags: %w", ctx.Err())
+			return nil, fmt.Errorf("interrupted, so instances may keep running; call Down again with the same Config: %w", ctx.Err())
 		}
 	}
 }
