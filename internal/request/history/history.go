@@ -106,13 +106,13 @@ func (c *Client) Visit(k Keys) Visit {
 func (c *Client) newLocal(k Keys) *local {
 	h, slot := c.inProcess()
 	visit := h.Visit(k.Place, k.Caller)
-	return &local{began: time.Now(), keys: k, store: c.store, slot: slot, isStores: slot != &c.own, report: c.report, backlog: c.Backlog, page: visit, visit: visit}
+	return &local{place: queuePlace{began: time.Now()}, keys: k, store: c.store, slot: slot, isStores: slot != &c.own, report: c.report, backlog: c.Backlog, page: visit, visit: visit}
 }
 
 // Tunnel returns the history of a tunnel to a destination. Tunnels show no refusals, so it stays in this process.
 func (c *Client) Tunnel(target, hostPort string) Visit {
 	h, slot := c.inProcess()
-	return &local{began: time.Now(), keys: Keys{Classified: true}, store: c.store, slot: slot, backlog: c.Backlog, page: h.Page(target, hostPort)}
+	return &local{place: queuePlace{began: time.Now()}, keys: Keys{Classified: true}, store: c.store, slot: slot, backlog: c.Backlog, page: h.Page(target, hostPort)}
 }
 
 // Flush waits until the server has been sent all events so far, or until ctx ends.

@@ -22,7 +22,7 @@ const maxNumbered = 16
 // concurrent use.
 type local struct {
 	keys     Keys
-	began    time.Time
+	place    queuePlace
 	store    lease.Store
 	slot     *shared.Slot
 	isStores bool // the history is that of the store, which therefore knows the parts of targets
@@ -79,9 +79,12 @@ func (v *local) Hold(context.Context) Turn {
 func (v *local) Acquire(ctx context.Context, r lease.Request, _ bool) (lease.Grant, error) {
 	r.Part = v.currentPart()
 	r.Attempt = max(r.Attempt, v.begun())
-	r.Began = v.began
+	r.Began = v.place.get()
 	r.Prefer = v.preferred()
-	return v.store.Acquire(ctx, r)
+
+	grant, err := v.store.Acquire(ctx, r)
+	v.place.note(grant)
+	return grant, err
 }
 
 // preferred returns Request.Prefer. Only a store in this process gets it.

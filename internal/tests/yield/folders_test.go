@@ -55,6 +55,11 @@ func bursts() (all []named) {
 			all = append(all, named{fmt.Sprintf("burst-%s-w%d", name, workers), goal{percent: 98, allowed: c.job, mayLose: true}, c})
 		}
 	}
+	bad := badURLs(0.2, 1, refuse(503))
+	all = append(all, named{"burst-bad-urls-w100", goal{percent: 70, allowed: 800, mayLose: true}, crawl{
+		answers: firstOf(perSecond(1).behaviour(), bad.answers), hopeless: bad.hopeless, proxies: 5,
+		workers: 100, once: true, job: 1000, timeout: 300, length: 600,
+	}})
 	// Each queue is shorter than the two minutes that a request may wait.
 	for _, size := range []struct{ workers, proxies, refusals int }{{4, 5, 30}, {8, 5, 100}, {16, 5, 120}, {200, 5, 0}, {400, 5, 0}, {1000, 12, 0}} {
 		all = append(all, named{fmt.Sprint("burst-small-w", size.workers), goal{percent: 100, allowed: 1000, refusals: size.refusals}, crawl{
