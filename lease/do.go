@@ -28,9 +28,10 @@ const (
 // has answered, or the client's error. It needs a timeout of its own. The lease is renewed while
 // send runs, and is released even if send panics or ctx ends.
 //
-// Request.Target is required. Request.Wait defaults to one minute here, and a negative value means
+// Request.Target is required. Use the registrable domain, without "www.", as in the name of a [Rule].
+// Request.Wait defaults to one minute here, and a negative value means
 // no wait. A Request.Session waits out a rate limit at its proxy. Set Request.Attempt for retries,
-// so that they can leave the proxies that a policy prefers.
+// so that a private URL does not count against each proxy that it is tried through.
 //
 // Do returns nil if the site has answered, even with 404 or 500. Otherwise it returns:
 //
@@ -61,10 +62,16 @@ func Do(ctx context.Context, s Store, r Request, send func(context.Context, Endp
 	began := time.Now()
 	response, err := send(ctx, l.Proxy)
 	report, err := reportOf(response, err, time.Since(began))
-	if report.Outcome != "" {
+	if report.Outcome != "" && !isRetryOfBadURL(r, report) {
 		callStore(detached, func(ctx context.Context) error { return s.Report(ctx, l.ID, report) })
 	}
 	return err
+}
+
+// isRetryOfBadURL reports whether a failure may be due to a URL that has failed before. With many
+// workers, the retries of a few private URLs would make working proxies seem banned.
+func isRetryOfBadURL(r Request, failure Report) bool {
+	return r.Attempt > 0 && r.Session == "" && (failure.Cause == causeDenied || failure.Cause == causeNoResponse)
 }
 
 // awaitLease acquires the lease for one call of Do.

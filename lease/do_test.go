@@ -45,8 +45,8 @@ func crawlWithDo(ctx context.Context, s lease.Store, target string, site doSite)
 	var next atomic.Int64
 	var workers sync.WaitGroup
 	result, began := doResult{byProxy: map[string]int{}}, time.Now()
-	try := func(page int) error {
-		err := lease.Do(ctx, s, lease.Request{Target: target}, func(_ context.Context, p lease.Endpoint) (lease.Response, error) {
+	try := func(page, attempt int) error {
+		err := lease.Do(ctx, s, lease.Request{Target: target, Attempt: attempt}, func(_ context.Context, p lease.Endpoint) (lease.Response, error) {
 			time.Sleep(100*time.Millisecond + time.Duration(page*page))
 			mu.Lock()
 			defer mu.Unlock()
@@ -67,8 +67,8 @@ func crawlWithDo(ctx context.Context, s lease.Store, target string, site doSite)
 	for range 8 {
 		workers.Go(func() {
 			for page := int(next.Add(1)); page <= 400; page = int(next.Add(1)) {
-				for range 10 {
-					if try(page) == nil {
+				for attempt := range 10 {
+					if try(page, attempt) == nil {
 						break
 					}
 				}
@@ -117,6 +117,7 @@ func TestDoCrawls(t *testing.T) {
 		"a limit with 503":         {bucketSite(lease.Response{Status: 503}), 400, 30, 50},
 		"a limit with block pages": {bucketSite(lease.Response{Status: 200, Blocked: true}), 400, 30, 50},
 		"private URLs":             {failingSite(somePages, 403, nil), 396, 40, 7},
+		"many private URLs":        {failingSite(func(_ string, page int) bool { return page%11 == 0 }, 403, nil), 364, 360, 11},
 		"private URLs come first":  {failingSite(firstPages, 403, nil), 384, 160, 8},
 		"URLs without a response":  {failingSite(somePages, 0, io.EOF), 396, 40, 7},
 		"a banned proxy":           {failingSite(firstProxy, 403, nil), 400, 6, 6},
@@ -238,4 +239,31 @@ func TestDoRejectsIncompleteCalls(t *testing.T) {
 			t.Errorf("%s: got no error", name)
 		}
 	}
+}
+
+func TestDoReachesAFallbackProxy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, denials := storeForDo(t, 5, 10), 0
+		m.Set(lease.Candidate{Key: "paid", Endpoint: lease.Endpoint{Name: "paid"}, MaxLeases: 10, Healthy: true, Fallback: true})
+		send := func(_ context.Context, p lease.Endpoint) (lease.Response, error) {
+			if p.Name == "paid" {
+				return sendPage()
+			}
+			denials++
+			return lease.Response{Status: 403}, nil
+		}
+
+		for page := range 100 {
+			err := lease.ErrRefused
+			for attempt := 0; attempt < 4 && err != nil; attempt++ {
+				err = lease.Do(t.Context(), m, lease.Request{Target: "shop.test", Attempt: attempt, Fallback: attempt == 3}, send)
+			}
+			if err != nil {
+				t.Fatalf("page %d: %v", page, err)
+			}
+		}
+		if denials > 60 {
+			t.Errorf("got %d denials, want at most 60 before the regular proxies count as banned", denials)
+		}
+	})
 }

@@ -49,7 +49,7 @@ type suspicion struct {
 }
 
 // fail records a failure, and returns true if the proxy is to blame. A failure counts only if the
-// target has served a page since the previous one, so the retries of one URL and an outage count once.
+// target has served a page since the previous one, so an outage counts once.
 func (t *suspicionTable) fail(who suspect) bool {
 	if t.pages == nil {
 		t.pages = &recent.Map[targetKey, int]{Limit: maxSuspicions}
