@@ -48,15 +48,16 @@ func (m *missedRules) check(ctx context.Context, target string, log *slog.Logger
 	for _, r := range rules {
 		wasDone := r.done.Swap(true)
 		if !wasDone && strings.TrimPrefix(r.name, "*.") != target {
-			defaultlog.ForMistakes(log).WarnContext(ctx, "a rule does not match a similar target: by default clients send the registrable domain, so give the rule that name",
+			defaultlog.ForMistakes(log).WarnContext(ctx, "a rule does not match a similar target: use the registrable domain for both, which clients send by default",
 				"rule", withoutSecrets(r.name), "target", target)
 		}
 	}
 }
 
-// likelyTargets returns the name of a rule, each host in it, and the parent domains of those hosts.
+// likelyTargets returns the name of a rule, also with "www.", each host in it, and the parent
+// domains of those hosts.
 func likelyTargets(name string) []string {
-	targets := []string{strings.TrimPrefix(name, "*.")}
+	targets := []string{strings.TrimPrefix(name, "*."), "www." + name}
 	if strings.ContainsFunc(name, func(r rune) bool { return r > unicode.MaxASCII }) {
 		targets = append(targets, punycode)
 	}

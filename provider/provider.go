@@ -194,7 +194,8 @@ type State string
 const (
 	// Provisioning: it will run, or has no address yet. The fleet polls.
 	Provisioning State = "Provisioning"
-	// Running: it has an address. The fleet probes it.
+	// Running: it has an address. The fleet probes it. A failed probe may not be repeated for 30
+	// seconds, so report Provisioning until the proxy listens, if the backend can tell.
 	Running State = "Running"
 	// Stopped: the backend reports it as stopped or paused, and it will not resume by itself. The fleet replaces it.
 	Stopped State = "Stopped"

@@ -6,9 +6,10 @@ import "context"
 // readers; when one fails the change does not happen, and its caller gets the error. A panic counts as a failure. Reads do
 // not wait for it, but all writes do, so each call needs a timeout of its own. A journal neither keeps nor changes what it is given.
 type Journal interface {
-	// Save stores a record, replacing any with the same key.
+	// Save stores a record, replacing any with the same key. A Record survives encoding/json, and
+	// holds no password of a proxy.
 	Save(r Record) error
-	// Remove deletes a record.
+	// Remove deletes a record. A missing record is no error.
 	Remove(k Key) error
 }
 
