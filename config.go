@@ -38,7 +38,9 @@ type Config struct {
 	Providers map[string]Provider
 	// Prober probes the proxies, instead of Health.Prober. Defaults to [health.HTTPProber].
 	Prober Prober
-	// LeasePolicy orders the free proxies, instead of Lease.Policy. Defaults to [lease.FewestActive].
+	// LeasePolicy orders the free proxies, instead of Lease.Policy. Defaults to [lease.FewestActive],
+	// and to round-robin ([lease.Spread]) for the gateway, leasehttp and [lease.Do]. A policy that
+	// is set here applies to them too, so setting FewestActive changes their order.
 	LeasePolicy LeasePolicy
 	// MaxInstances bounds how many instances a provider may have at once, by its name. Defaults to no bound.
 	MaxInstances map[string]int

@@ -42,6 +42,9 @@ type RemoteLog interface {
 }
 
 // Record is the stored state of a lease, a session or a cooldown. It holds no credentials. Fields that do not apply are zero.
+//
+// A [Log] must store every field unchanged, and keep the order within slices. It must interpret
+// only Gone and the fields that name the record.
 type Record struct {
 	// Lease is the ID of the lease that the record is about, and Session the name of the session. Both are empty in a record
 	// about a cooldown, which is named by Key and Target. In a session, Target is a digest of its selector, and Steps is 1 if it
@@ -84,7 +87,8 @@ type Record struct {
 	Trial  string
 	Opened bool
 	Change time.Time
-	// Bans are the IDs of the leases that have started a window.
+	// Bans are the IDs of the leases that have started a window, and markers of the store, such as
+	// "rest" and "inferred". Their order matters.
 	Bans []string
 
 	// Exit is the exit that the bans of a lease belong to. If a log drops it, they belong to the current exit of the proxy.
