@@ -75,7 +75,7 @@ type Header struct {
 
 // Template is what the entries of a source share.
 type Template struct {
-	// Attributes override those of the list. Each entry also has the attribute source, with the name of its source.
+	// Attributes overrides those of the list. Each entry also has the attribute source, with the name of its source.
 	Attributes map[string]string `json:"attributes,omitempty"`
 	// Credentials are the login of each entry, in place of any that the list has. They may hold placeholders. Defaults to none.
 	Credentials *proxy.Credentials `json:"credentials,omitempty"`

@@ -46,8 +46,9 @@ type Target struct {
 	BlockedRedirect string `json:"blockedRedirect,omitempty"`
 	// BlockedText is text near the start of a block page's HTML source. Defaults to none.
 	BlockedText string `json:"blockedText,omitempty"`
-	// Repeat says which requests may be sent more than once: none, default, get to hedge every slow GET, or post to retry POSTs too.
-	// Defaults to default.
+	// Repeat says which requests may be sent more than once: `none`, `default`, `get` to hedge
+	// every slow GET, or `post` to retry POSTs too. Defaults to retrying only requests that are safe
+	// to repeat.
 	Repeat string `json:"repeat,omitempty"`
 	// Selector has the attributes that the proxies for the target must have, as in {country: DE}. A request's own selector narrows it.
 	// Defaults to all proxies.

@@ -43,8 +43,8 @@ type Config struct {
 	Tolerations []corev1.Toleration `json:"tolerations,omitempty"`
 	// PriorityClassName names the PriorityClass of the pods. Defaults to the cluster's default.
 	PriorityClassName string `json:"priorityClassName,omitempty"`
-	// TopologySpreadConstraints spread the pods. One without a label selector counts the pods of this fleet. Defaults to a
-	// preference for different nodes, which an empty list turns off.
+	// TopologySpreadConstraints spreads the pods. A constraint without a label selector counts the pods of this fleet.
+	// Defaults to a preference for different nodes, which an empty list turns off.
 	TopologySpreadConstraints []corev1.TopologySpreadConstraint `json:"topologySpreadConstraints,omitzero"`
 	// DisruptionBudget is how many ready pods may be evicted concurrently: a number, or a share, which is rounded down but allows at least
 	// one. With "none" the provider keeps no budget. Defaults to "20%".

@@ -41,8 +41,10 @@ type Config struct {
 	VLAN uint `json:"vlan,omitempty"`
 	// MachineTypes are the values of placement.machineType. Defaults to "small", with 1 CPU and 1024 MiB.
 	MachineTypes []MachineType `json:"machineTypes,omitempty"`
-	// MinVMID and MaxVMID bound the VMIDs, which are hashes of names: in a narrow range they collide. Defaults to 1000001 and 999999999.
+	// MinVMID is the lowest VMID. VMIDs are hashes of names, so they collide in a narrow range.
+	// Defaults to 1000001.
 	MinVMID int `json:"minVMID,omitempty"`
+	// MaxVMID is the highest VMID. Defaults to 999999999.
 	MaxVMID int `json:"maxVMID,omitempty"`
 
 	// AllowedClients are the networks that may use the proxies. Defaults to all networks; required for proxies without credentials.

@@ -100,7 +100,7 @@ spec:
                   attributes:
                     additionalProperties:
                       type: string
-                    description: Attributes override those of the list. Each entry
+                    description: Attributes overrides those of the list. Each entry
                       also has the attribute source, with the name of its source.
                     type: object
                   credentials:
