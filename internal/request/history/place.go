@@ -11,6 +11,10 @@ import (
 // is always refused would otherwise stay at the front, and take the turns of good pages.
 const turnsPerPlace = 2
 
+// shortQueue is the age up to which a request can afford to queue again. Other requests then come
+// between its attempts, which helps to tell its URL from a limit.
+const shortQueue = 10 * time.Second
+
 // queuePlace is the place of a request among those that wait for a proxy. It is safe for concurrent
 // use.
 type queuePlace struct {
@@ -23,6 +27,9 @@ type queuePlace struct {
 func (p *queuePlace) get() time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if time.Since(p.began) < shortQueue {
+		return time.Time{}
+	}
 	return p.began
 }
 
