@@ -82,8 +82,9 @@ func (v *local) Acquire(ctx context.Context, r lease.Request, _ bool) (lease.Gra
 	r.Began = v.place.get()
 	r.Prefer = v.preferred()
 
+	asked := time.Now()
 	grant, err := v.store.Acquire(ctx, r)
-	v.place.note(grant)
+	v.place.note(grant, time.Since(asked))
 	return grant, err
 }
 
