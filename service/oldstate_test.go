@@ -116,7 +116,7 @@ func TestMemberDoesNotYieldToAnUnmarkedInstance(t *testing.T) {
 		theirs := l.has(4)
 
 		l.run(c)
-		l.down(c, "--adopt")
+		l.down(c, "Config.Adopt")
 		l.keeps(theirs, 4)
 	})
 }
