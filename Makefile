@@ -153,14 +153,16 @@ bench-gateway: $(if $(PROGRAM),,build) ## Compare the gateway of PROGRAM (a new 
 	PROGRAM=$(abspath $(PROGRAM)) TMPDIR=/var/tmp CGO_ENABLED=0 \
 		go test -trimpath -v -run '^$$' -bench 'Gateway/$(BENCH)' -benchtime 1x ./internal/tests/traffic # /tmp may be in memory
 
-# VARY adds to each request, as in VARY=cookie,query,token. With CI=true a missing package is an error.
+# SITES selects sites, as in SITES=nginx,firewall. VARY adds to each request, as in VARY=cookie,query,token.
+# PYTHON is the path of a Python with Scrapy. With CI=true a missing package is an error.
 # Only a run with the defaults replaces the chart of the README.
 .PHONY: bench-yield
-bench-yield: CHART ?= $(if $(PROGRAM)$(RUNS)$(DURATION)$(VARY),bin,docs/images)/benchmark.svg
-bench-yield: ## Compare PROGRAM (a new one) with four strategies on real rate limiters, in RUNS (3) runs of DURATION (5m), and draw CHART.
+bench-yield: CHART ?= $(if $(PROGRAM)$(RUNS)$(DURATION)$(SITES)$(VARY),bin,docs/images)/benchmark.svg
+bench-yield: ## Compare Scrapy and Crawlee with and without PROGRAM (a new one), in RUNS (3) runs of at most DURATION (5m), and draw CHART.
 	@test "$$(go env GOOS)" = linux || { echo 'bench-yield needs Linux.' >&2; exit 1; }
 	PROGRAM=$(abspath $(PROGRAM)) CI=true CGO_ENABLED=0 go test -trimpath -v -timeout 0 -run '^$$' -bench Yield -benchtime 1x \
-		./internal/tests/traffic -chart=$(abspath $(CHART)) $(addprefix -runs=,$(RUNS)) $(addprefix -duration=,$(DURATION)) $(addprefix -vary=,$(VARY))
+		./internal/tests/traffic -chart=$(abspath $(CHART)) $(addprefix -runs=,$(RUNS)) $(addprefix -duration=,$(DURATION)) \
+		$(addprefix -sites=,$(SITES)) $(addprefix -vary=,$(VARY))
 
 .PHONY: generate
 generate: ## Generate the deep copies and CustomResourceDefinitions of the Kubernetes objects, and docs/reference.

@@ -38,9 +38,7 @@ if [[ ${1-} != core ]]; then
 	need /usr/share/doc/libnss-wrapper libnss-wrapper
 	need nginx nginx
 	need /usr/share/doc/python3/html python3-doc
-	need apache2 apache2-bin
-	need /usr/lib/apache2/modules/mod_evasive20.so libapache2-mod-evasive
-	need sendmail exim4-daemon-light # mod_evasive depends on a mail server; naming it lets this script disable it
+	need haproxy haproxy
 	need promtool prometheus
 	need cloud-init cloud-init
 	need isoinfo genisoimage
@@ -132,7 +130,7 @@ apt-get install --quiet --yes --no-install-recommends "${missing[@]}"
 # Nor shall they start with the machine.
 if command -v systemctl >/dev/null; then
 	for service in squid:squid tinyproxy:tinyproxy dante-server:danted prometheus:prometheus containerd:containerd redis-server:redis-server \
-		nginx:nginx postgresql:postgresql exim4-daemon-light:exim4; do
+		nginx:nginx postgresql:postgresql haproxy:haproxy; do
 		if [[ " ${missing[*]} " == *" ${service%:*} "* ]]; then
 			systemctl --quiet disable "${service#*:}"
 		fi

@@ -2,7 +2,6 @@ package mocknet
 
 import (
 	"net/http"
-	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -14,9 +13,6 @@ const firstBackoff, mostBackoff = 2 * time.Second, time.Minute
 // Backoff keeps all requests of a crawler from a host after a 429, as crawling frameworks do. The zero value is ready, and safe for
 // concurrent use.
 type Backoff struct {
-	// AlsoAfter has further statuses that count as a 429.
-	AlsoAfter []int
-
 	mu    sync.Mutex
 	hosts map[string]hostBackoff
 }
@@ -35,7 +31,7 @@ func (b *Backoff) Left(host string) time.Duration {
 
 // Note applies a response. The refusals of requests that were under way together count as one.
 func (b *Backoff) Note(host string, status int, retryAfter string) {
-	refused := status == http.StatusTooManyRequests || slices.Contains(b.AlsoAfter, status)
+	refused := status == http.StatusTooManyRequests
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	h := b.hosts[host]

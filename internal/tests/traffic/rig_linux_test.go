@@ -29,7 +29,7 @@ const pageSize, securePageSize = 2 << 10, 16 << 10
 //	upstream CA RTT ADDRESS...     proxies that answer for the site themselves, with TLS at port 8443
 //	relay ADDRESS UPSTREAM...      a bare TCP relay that rotates over them
 //	floor CA ADDRESS UPSTREAM...   the least program with net/http that ends TLS and rotates each request
-//	crawler JSON                   the crawler of BenchmarkYield
+//	crawler                        the tuned crawler of BenchmarkYield
 func TestMain(m *testing.M) {
 	var turn atomic.Int32
 	next := func(upstreams []string) string { return upstreams[int(turn.Add(1))%len(upstreams)] }
@@ -51,8 +51,8 @@ func TestMain(m *testing.M) {
 		}
 		serve(args[2], func(c net.Conn) { floor(c, config, transport) })
 		select {}
-	case len(args) == 2 && args[0] == "crawler":
-		if err := runYieldCrawler(args[1]); err != nil {
+	case len(args) == 1 && args[0] == "crawler":
+		if err := runTunedCrawler(); err != nil {
 			log.Fatal(err)
 		}
 		return

@@ -12,15 +12,15 @@ import (
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
-// Sizes of the chart, in pixels. A site has a line for its name, and one for each strategy.
+// Sizes of the chart, in pixels. A group of sites has a line for its name, and one for each crawler.
 const (
-	chartWidth, chartMargin, chartTop = 820, 16, 40
-	chartLine, chartSiteName          = 15, 30
+	chartWidth, chartMargin, chartTop = 880, 16, 40
+	chartLine, chartGroupName         = 16, 30
 )
 
 // chartHead takes the width and the height. The chart has a background of its own, because a page's theme may differ from the browser's.
 const chartHead = `<svg xmlns="http://www.w3.org/2000/svg" width="%[1]d" height="%[2]d" viewBox="0 0 %[1]d %[2]d" role="img">
-<title>Pages, refusals and lost pages of each strategy at each site</title>
+<title>Missing pages, time, refusals and bans of each crawler</title>
 <style>
 svg { --paper: #ffffff; --ink: #1f2328; --rule: #d1d9e0; --other: #9aa4af; --tuned: #d97706; --fleet: #0969da }
 @media (prefers-color-scheme: dark) { svg { --paper: #0d1117; --ink: #e6edf3; --rule: #3d444d; --other: #6e7681; --tuned: #e3a008; --fleet: #4493f8 } }
@@ -44,54 +44,57 @@ type panel struct {
 	most        int // the count of a bar with the whole width
 }
 
-func panelsFor(rows []yieldRow) []panel {
+func panelsFor(table yieldTable) []panel {
 	panels := []panel{
-		{title: "Pages (more is better)", left: 110, width: 280, count: func(c yieldCounts) int { return c.pages }},
-		{title: "Refusals", left: 450, width: 125, count: func(c yieldCounts) int { return c.refusals }},
-		{title: "Lost pages", left: 635, width: 125, count: func(c yieldCounts) int { return c.lost }},
+		{title: "Missing pages", left: 325, width: 120, count: func(c yieldCounts) int { return c.missing }},
+		{title: "Seconds per site", left: 495, width: 100, count: func(c yieldCounts) int { return c.seconds }},
+		{title: "Refusals", left: 640, width: 90, count: func(c yieldCounts) int { return c.refusals }},
+		{title: "Bans", left: 790, width: 50, count: func(c yieldCounts) int { return c.bans }},
 	}
 	for i := range panels {
 		p := &panels[i]
-		for _, row := range rows {
-			for _, s := range strategies() {
-				p.most = max(p.most, p.count(row.medians(s)), 1)
+		for _, sites := range table.groups() {
+			for _, c := range table.crawlers {
+				p.most = max(p.most, p.count(table.total(sites, c.name)), 1)
 			}
 		}
 	}
 	return panels
 }
 
-// drawYield returns the medians as a bar chart in SVG.
-func drawYield(rows []yieldRow) string {
+// drawYield returns the totals of each group of sites as a bar chart in SVG.
+func drawYield(table yieldTable) string {
 	var svg strings.Builder
-	siteHeight := chartSiteName + len(strategies())*chartLine
-	fmt.Fprintf(&svg, chartHead, chartWidth, chartTop+len(rows)*siteHeight+chartMargin/2)
-	panels := panelsFor(rows)
+	groupHeight := chartGroupName + len(table.crawlers)*chartLine
+	fmt.Fprintf(&svg, chartHead, chartWidth, chartTop+len(table.groups())*groupHeight+chartMargin/2)
+	fmt.Fprintf(&svg, `<text x="%d" y="%d">Shorter bars are better.</text>`+"\n", chartMargin, chartTop-12)
+	panels := panelsFor(table)
 	for _, p := range panels {
 		fmt.Fprintf(&svg, `<text class="heading" x="%d" y="%d">%s</text>`+"\n", p.left, chartTop-12, p.title)
 	}
-	for i, row := range rows {
-		top := chartTop + i*siteHeight
+	for i, sites := range table.groups() {
+		top := chartTop + i*groupHeight
+		heading := fmt.Sprintf("%s (%d × %d URLs)", sites[0].group, len(sites), yieldPages)
 		fmt.Fprintf(&svg, `<line x1="%[1]d" x2="%[2]d" y1="%[3]d" y2="%[3]d"/>`+"\n", chartMargin, chartWidth-chartMargin, top)
-		fmt.Fprintf(&svg, `<text class="heading" x="%d" y="%d">%s</text>`+"\n", chartMargin, top+17, html.EscapeString(row.name))
-		for j, s := range strategies() {
-			svg.WriteString(drawBars(panels, s, row.medians(s), top+24+j*chartLine))
+		fmt.Fprintf(&svg, `<text class="heading" x="%d" y="%d">%s</text>`+"\n", chartMargin, top+17, html.EscapeString(heading))
+		for j, c := range table.crawlers {
+			svg.WriteString(drawBars(panels, c, table.total(sites, c.name), top+24+j*chartLine))
 		}
 	}
 	return svg.String() + "</svg>\n"
 }
 
-// drawBars returns the line of one strategy.
-func drawBars(panels []panel, s strategy, counts yieldCounts, top int) string {
+// drawBars returns the line of one crawler.
+func drawBars(panels []panel, c yieldCrawler, counts yieldCounts, top int) string {
 	class := "other"
-	switch s {
-	case withFixedDelay:
+	switch {
+	case c.name == tunedDelay:
 		class = "tuned"
-	case withFleet:
+	case c.fleet:
 		class = "fleet"
 	}
 	var line strings.Builder
-	fmt.Fprintf(&line, `<g class="%s" transform="translate(0 %d)"><text x="%d" y="10">%s</text>`, class, top, chartMargin, s)
+	fmt.Fprintf(&line, `<g class="%s" transform="translate(0 %d)"><text x="%d" y="10">%s</text>`, class, top, chartMargin, c.name)
 	for _, p := range panels {
 		count := p.count(counts)
 		width := float64(p.width*count) / float64(p.most)
@@ -100,20 +103,16 @@ func drawBars(panels []panel, s strategy, counts yieldCounts, top int) string {
 	return line.String() + "</g>\n"
 }
 
-// The bars of a panel have one scale for all sites, and show medians.
+// The bars of a panel have one scale for all groups, and show sums of medians, or for time their mean.
 func TestYieldChart(t *testing.T) {
-	row := func(name string, runs ...yieldCounts) yieldRow {
-		r := yieldRow{limiter{name: name}, map[strategy][]*yieldCrawl{}}
-		for _, s := range strategies() {
-			for _, counts := range runs {
-				r.crawls[s] = append(r.crawls[s], &yieldCrawl{yieldCounts: counts})
-			}
-		}
-		return r
-	}
-	svg := drawYield([]yieldRow{
-		row("<5 & more", yieldCounts{9000, 0, 0}, yieldCounts{1, 50, 0}, yieldCounts{4000, 10, 0}),
-		row("other", yieldCounts{1000, 50, 0}),
+	svg := drawYield(yieldTable{
+		sites:    []limiter{{name: "a", group: "<5 & more"}, {name: "b", group: "<5 & more"}, {name: "c", group: "other"}},
+		crawlers: []yieldCrawler{{name: "crawler"}},
+		runs: map[yieldCell][]yieldCounts{
+			{"a", "crawler"}: {{9000, 10, 0, 0}, {1, 20, 50, 0}, {3000, 90, 10, 0}},
+			{"b", "crawler"}: {{1000, 40, 0, 2}},
+			{"c", "crawler"}: {{1000, 60, 50, 0}},
+		},
 	})
 	type bar struct {
 		Width float64 `xml:"width,attr"`
@@ -126,12 +125,9 @@ func TestYieldChart(t *testing.T) {
 		Lines []line `xml:"g"`
 	}
 	testenv.Check(t, xml.Unmarshal([]byte(svg), &chart))
-	var want []line
-	for _, s := range strategies() {
-		want = append(want, line{[]string{string(s), "4,000", "10", "0"}, []bar{{280}, {25}, {0}}})
-	}
-	for _, s := range strategies() {
-		want = append(want, line{[]string{string(s), "1,000", "50", "0"}, []bar{{70}, {125}, {0}}})
+	want := []line{
+		{[]string{"crawler", "4,000", "30", "10", "2"}, []bar{{120}, {50}, {18}, {50}}},
+		{[]string{"crawler", "1,000", "60", "50", "0"}, []bar{{30}, {100}, {90}, {0}}},
 	}
 	if diff := cmp.Diff(want, chart.Lines); diff != "" {
 		t.Errorf("lines (-want +got):\n%s", diff)

@@ -2,130 +2,171 @@ package traffic
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
-	"io"
-	"net/http"
-	"net/url"
 	"os"
+	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
+	"testing"
 	"time"
+
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
+	"github.com/proxyfleet/fleet/internal/testbed/testenv"
+	"github.com/proxyfleet/fleet/internal/testbed/world"
 )
 
-// yieldAttempts is how often the crawler tries a page. It does not pause between attempts: that would favor the fleet, whose gateway
-// hides most refusals from it.
-const yieldAttempts = 4
+const (
+	yieldWorkers = 16
+	manyRetries  = 100
+	yieldOrigin  = "https://shop.test"
+	tunedDelay   = "tuned delay"
+)
 
-// yieldCrawler is an ordinary HTTP/1.1 crawler in a process of its own. It takes its CA from the environment.
+// yieldCrawler is a program that reads a [yieldJob] from job.json. For each page that arrives, it
+// prints a line with the URL, a space, and the text up to the first semicolon.
 type yieldCrawler struct {
-	Workers int
-	Length  time.Duration
-	// Pages ends the crawl early. Defaults to no limit.
-	Pages int64
-	// Strategy is all that differs between the crawlers of one site.
-	Strategy strategy
-	// Delay is the time between the requests of one proxy under [withFixedDelay].
-	Delay time.Duration
-	// BadURLs matches the paths that no strategy can fetch, which therefore do not count as lost. Defaults to none.
-	BadURLs *regexp.Regexp
-	// Vary has the words of the flag -vary.
-	Vary []string
+	name         string
+	command, env []string
+	// retries defaults to the program's own default.
+	retries      int
+	autoThrottle bool
+	// fleet is whether the command runs under proxyfleet, and so gets no list of proxies.
+	fleet bool
 }
 
-// runYieldCrawler runs the crawler that some JSON describes, and prints the numbers of good and of lost pages.
-func runYieldCrawler(description string) error {
-	var c yieldCrawler
-	if err := json.Unmarshal([]byte(description), &c); err != nil {
-		return err
+// yieldCrawlers returns the crawlers of the benchmark, after it has checked that they are installed.
+func yieldCrawlers(t testing.TB) []yieldCrawler {
+	scripts, err := filepath.Abs("testdata/yield")
+	testenv.Check(t, err)
+	scrapy := yieldCrawler{
+		name:    "Scrapy, rotating proxies",
+		command: []string{pinnedPython(t, scripts+"/requirements.txt"), scripts + "/spider.py"},
+		env:     []string{"PYTHONPATH=" + os.Getenv("PYTHONPATH")},
 	}
-	clients, err := c.clients()
-	if err != nil {
-		return err
+	throttled := scrapy
+	throttled.name = "Scrapy, rotating proxies, AutoThrottle"
+	throttled.autoThrottle = true
+	crawlee := yieldCrawler{
+		name:    "Crawlee, session pool",
+		command: []string{testenv.Installed(t, "node", "nodejs"), scripts + "/crawlee.cjs"},
+		env:     []string{"NODE_PATH=" + filepath.Join(npmInstall(t, "testdata/direct"), "node_modules")},
 	}
-	send := c.Strategy.sender(clients, c.Delay)
-	ctx, cancel := context.WithTimeout(context.Background(), c.Length)
+
+	program := world.Build(t)
+	return []yieldCrawler{
+		scrapy, scrapy.withManyRetries(), throttled, throttled.withManyRetries(), scrapy.under(program, "Scrapy"),
+		crawlee, crawlee.withManyRetries(), crawlee.under(program, "Crawlee"),
+		tunedCrawler(t),
+	}
+}
+
+func tunedCrawler(t testing.TB) yieldCrawler {
+	self, err := os.Executable()
+	testenv.Check(t, err)
+	return yieldCrawler{name: tunedDelay, command: []string{self, "crawler"}, env: []string{"SSL_CERT_FILE=ca.pem"}, retries: manyRetries}
+}
+
+func (c yieldCrawler) withManyRetries() yieldCrawler {
+	c.name += fmt.Sprintf(", %d retries", manyRetries)
+	c.retries = manyRetries
+	return c
+}
+
+// under returns the crawler under "proxyfleet run". The flags only say where proxies and site are.
+func (c yieldCrawler) under(program world.Program, tool string) yieldCrawler {
+	run := []string{string(program), "run", "--proxies", "proxies.txt", "--proxies-probe-url", world.ProbeURL, "--gateway-site-ca-file", "ca.pem", "--"}
+	c.name = tool + " under proxyfleet"
+	c.command = slices.Concat(run, c.command)
+	c.fleet = true
+	return c
+}
+
+// pinnedPython returns the Python of [testenv.Python], if it has the versions in a requirements file.
+func pinnedPython(t testing.TB, requirements string) string {
+	const printVersions = `import scrapy, rotating_proxies
+print(f"scrapy=={scrapy.__version__}\nscrapy-rotating-proxies=={rotating_proxies.__version__}")`
+	want, err := os.ReadFile(requirements)
+	testenv.Check(t, err)
+	ctx, cancel := context.WithTimeout(t.Context(), poll.Patience)
 	defer cancel()
-	var next, good, lost atomic.Int64
-	var workers sync.WaitGroup
-	for worker := range c.Workers {
-		workers.Go(func() {
-			for ctx.Err() == nil {
-				page := next.Add(1)
-				if c.Pages > 0 && page > c.Pages {
-					return
-				}
-				request := c.request(ctx, worker, page)
-				arrived := fetchWithRetries(send, request)
-				if arrived {
-					good.Add(1)
-				} else if ctx.Err() == nil && (c.BadURLs == nil || !c.BadURLs.MatchString(request.URL.Path)) {
-					lost.Add(1)
-				}
-			}
-		})
+
+	python := testenv.Python(t)
+	if got, err := exec.CommandContext(ctx, python, "-c", printVersions).Output(); err != nil || string(got) != string(want) {
+		testenv.Unavailable(t, fmt.Errorf("%s needs %s. Install them, and name that Python:\n"+
+			"python3 -m venv bin/venv && bin/venv/bin/pip install -r %s\nmake bench-yield PYTHON=$PWD/bin/venv/bin/python",
+			python, strings.Join(strings.Fields(string(want)), " and "), requirements))
 	}
-	workers.Wait()
-	_, err = fmt.Println(good.Load(), lost.Load())
-	return err
+	return python
 }
 
-// clients returns a client for each line of proxies.txt, or for the fleet one that takes the proxy of its environment.
-func (c yieldCrawler) clients() ([]*http.Client, error) {
-	if c.Strategy == withFleet {
-		return []*http.Client{c.client(http.ProxyFromEnvironment)}, nil
-	}
-	list, err := os.ReadFile("proxies.txt")
-	if err != nil {
-		return nil, err
-	}
-	var clients []*http.Client
-	for proxy := range strings.FieldsSeq(string(list)) {
-		clients = append(clients, c.client(func(*http.Request) (*url.URL, error) { return url.Parse(proxy) }))
-	}
-	return clients, nil
+// yieldJob is the content of job.json.
+type yieldJob struct {
+	Requests []yieldRequest `json:"requests"`
+	Workers  int            `json:"workers"`
+	// Proxies defaults to the proxy of the environment.
+	Proxies      []string `json:"proxies"`
+	Retries      int      `json:"retries"`
+	AutoThrottle bool     `json:"autoThrottle"`
+	// Delay and BadURLs are those of the [limiter]. Only the tuned crawler reads them.
+	Delay   time.Duration  `json:"delay"`
+	BadURLs *regexp.Regexp `json:"badURLs"`
 }
 
-func (c yieldCrawler) client(proxy func(*http.Request) (*url.URL, error)) *http.Client {
-	transport := &http.Transport{Proxy: proxy, MaxIdleConnsPerHost: c.Workers, Protocols: new(http.Protocols)}
-	transport.Protocols.SetHTTP1(true)
-	return &http.Client{Transport: transport, Timeout: 30 * time.Second}
+type yieldRequest struct {
+	URL     string            `json:"url"`
+	Headers map[string]string `json:"headers"`
 }
 
-func (c yieldCrawler) request(ctx context.Context, worker int, page int64) *http.Request {
-	r, _ := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprint("https://shop.test/page/", page), nil)
-	if slices.Contains(c.Vary, "query") {
-		r.URL.RawQuery = fmt.Sprint("ref=", page)
+// yieldRequests returns the requests for some pages. vary has the words of the flag -vary.
+func yieldRequests(pages int, vary []string) (requests []yieldRequest) {
+	for page := range pages {
+		r := yieldRequest{fmt.Sprint(yieldOrigin, "/page/", page), map[string]string{}}
+		if slices.Contains(vary, "query") {
+			r.URL += fmt.Sprint("?ref=", page)
+		}
+		if slices.Contains(vary, "cookie") {
+			r.Headers["Cookie"] = "consent=yes"
+		}
+		if slices.Contains(vary, "token") {
+			r.Headers["Authorization"] = fmt.Sprint("Bearer user-", page%yieldWorkers)
+		}
+		requests = append(requests, r)
 	}
-	if slices.Contains(c.Vary, "cookie") {
-		r.Header.Set("Cookie", "consent=yes")
-	}
-	if slices.Contains(c.Vary, "token") {
-		r.Header.Set("Authorization", fmt.Sprint("Bearer worker-", worker))
-	}
-	return r
+	return requests
 }
 
-// fetchWithRetries reports whether the page of a request has arrived.
-func fetchWithRetries(send sender, r *http.Request) bool {
-	for range yieldAttempts {
-		if served, right := fetchOnce(send, r); served {
-			return right
+func (j yieldJob) alwaysFails(r yieldRequest) bool {
+	withoutQuery, _, _ := strings.Cut(r.URL, "?")
+	return j.BadURLs != nil && j.BadURLs.MatchString(withoutQuery)
+}
+
+// count returns how many pages are in the output of a crawler, and how many more it could have got.
+func (j yieldJob) count(output string) (arrived, missing int) {
+	printed := map[string]bool{}
+	for line := range strings.Lines(output) {
+		printed[line] = true
+	}
+	for _, r := range j.Requests {
+		if printed[r.URL+" page "+strings.TrimPrefix(r.URL, yieldOrigin)+"\n"] {
+			arrived++
+		} else if !j.alwaysFails(r) {
+			missing++
 		}
 	}
-	return false
+	return arrived, missing
 }
 
-// fetchOnce reports whether a request has got a whole page with status 200, and whether that is the page of its URL.
-func fetchOnce(send sender, r *http.Request) (served, right bool) {
-	response, err := send(r)
-	if err != nil {
-		return false, false
+// A page counts once, and only with its own text. A URL that always fails is not missing.
+func TestYieldJobCountsPages(t *testing.T) {
+	job := yieldJob{Requests: yieldRequests(5, nil), BadURLs: regexp.MustCompile("4$")}
+	arrived, missing := job.count(`https://shop.test/page/0 page /page/0
+https://shop.test/page/0 page /page/0
+https://shop.test/page/1 page /page/2
+https://shop.test/page/2 Too Many Requests
+`)
+	if arrived != 1 || missing != 3 {
+		t.Errorf("%d pages have arrived and %d are missing, want 1 and 3", arrived, missing)
 	}
-	defer response.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(response.Body, 1<<20))
-	return err == nil && response.StatusCode == http.StatusOK, strings.HasPrefix(string(text), "page "+r.URL.RequestURI()+";")
 }

@@ -7,13 +7,14 @@ import (
 	"encoding/pem"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -26,109 +27,76 @@ import (
 // A page takes serverTime at the site, and proxyDelay on its way back.
 const serverTime, proxyDelay = 300 * time.Millisecond, 200 * time.Millisecond
 
-const nginxConfig = `daemon off; master_process off; pid nginx.pid; error_log stderr crit; events {}
+const yieldProxies = 12
+
+const nginxConfig = `daemon off; master_process off; pid nginx.pid; error_log stderr crit; events { worker_connections 4096; }
 http {
   client_body_temp_path t; proxy_temp_path t; fastcgi_temp_path t; uwsgi_temp_path t; scgi_temp_path t;
   log_format status $status; access_log status.log status;
   limit_conn_zone $binary_remote_addr zone=address:1m;
+  limit_req_zone $binary_remote_addr zone=slow:1m rate=30r/m;
+  limit_req_zone $binary_remote_addr zone=fast:1m rate=1r/s;
+  limit_req_status 429;
   split_clients $request_id $unlucky { 50%% 1; * 0; }
   upstream pages { server %s; keepalive 64; }
   server {
     listen %s ssl http2; ssl_certificate site.pem; ssl_certificate_key site.pem; ssl_protocols TLSv1.3;
-    location / { %s proxy_pass http://pages; proxy_http_version 1.1; proxy_set_header Connection ""; }
+    proxy_http_version 1.1; proxy_set_header Connection ""; proxy_set_header X-Real-IP $remote_addr;
+    location / { %s proxy_pass http://pages; }
+    location = /excess { proxy_pass http://pages; }
+    location = /check { if ($unlucky) { return 403; } return 204; }
+    location = /close { return 444; }
   }
 }
 `
 
-// banWave denies all but the first three addresses once the backend has made the file "banned".
-const banWave = `set $ban ""; if (-f %q) { set $ban $remote_addr; } if ($ban ~ "^127[.]23[.]([4-9]|1.)[.]") { return 403; }`
-
-// pagesBeforeBans take about half a minute.
-const pagesBeforeBans = 500
-
-const apacheModules = "/usr/lib/apache2/modules"
-
-const apacheConfig = `ServerName shop.test
-ProxyPass / http://%s/
-Listen %s
-PidFile apache.pid
-DefaultRuntimeDir .
-ErrorLog error.log
-CustomLog status.log %%>s
-User #65534
-Group #65534
-ThreadsPerChild 64
-MaxRequestWorkers 64
-SSLEngine on
-SSLCertificateFile site.pem
-DOSLogDir %s
-DOSPageCount 2
-DOSPageInterval 1
-DOSSiteCount 5
-DOSSiteInterval 1
-DOSBlockingPeriod 10
+const haproxyLimitConfig = `global
+  nbthread 1
+  maxconn 2000
+  log stdout format raw local0 info
+defaults
+  mode http
+  log global
+  option dontlognull
+  timeout connect 5s
+  timeout client 30s
+  timeout server 30s
+listen site
+  server pages %s
+  bind %s ssl crt site.pem
+  log-format %%ST
+  stick-table type ip size 1k expire 30s store http_req_rate(10s)
+  http-request track-sc0 src
+  http-request deny deny_status 429 if { sc_http_req_rate(0) gt 20 }
 `
-
-// limiter is a web server with a limit, and the size of a crawl that reaches it.
-type limiter struct {
-	name             string
-	workers, proxies int
-	start            func(*limitedSite)
-	// delay is the shortest time between the requests of one address that the limit accepts, with a margin for jitter.
-	delay time.Duration
-	// badURLs matches the paths that always fail, if there are any.
-	badURLs *regexp.Regexp
-}
-
-// noLimit names the one site that refuses nothing.
-const noLimit = "no limit"
-
-// limiters returns the rows of the table, after it has checked that their programs are installed.
-func limiters(t testing.TB) []limiter {
-	testenv.Installed(t, "nginx", "nginx")
-	testenv.Installed(t, "apache2", "apache2-bin")
-	if _, err := os.Stat(apacheModules + "/mod_evasive20.so"); err != nil {
-		testenv.Unavailable(t, fmt.Errorf("install the package libapache2-mod-evasive to run this test: %w", err))
-	}
-	testenv.Installed(t, "node", "nodejs")
-	script := filepath.Join(npmInstall(t, "testdata/express"), "yield.js")
-	nginx := func(limit string) func(*limitedSite) { return func(s *limitedSite) { s.startNginx(limit) } }
-	badURLs := regexp.MustCompile(`[13579][789].$`)
-	return []limiter{
-		{name: noLimit, workers: 8, proxies: 12, start: nginx("")},
-		{name: "express-rate-limit, 30 requests a minute per IP", workers: 6, proxies: 12, delay: 2020 * time.Millisecond,
-			start: func(s *limitedSite) { s.startExpress(script) }},
-		{name: "Apache mod_evasive, 5 requests a second per IP", workers: 16, proxies: 3, delay: 210 * time.Millisecond,
-			start: (*limitedSite).startApache},
-		{name: "nginx, 1 concurrent request per IP", workers: 6, proxies: 3, delay: serverTime + 20*time.Millisecond,
-			start: nginx("limit_conn address 1;")},
-		{name: "no limit, but 9 of 12 IPs are banned after 500 pages", workers: 8, proxies: 12,
-			start: func(s *limitedSite) { s.startNginx(fmt.Sprintf(banWave, s.path("banned"))) }},
-		{name: "no limit, but half of the requests get 403 by chance", workers: 8, proxies: 12,
-			start: nginx("if ($unlucky) { return 403; }")},
-		{name: "no limit, but runs of 30 URLs always get 503", workers: 8, proxies: 12, badURLs: badURLs,
-			start: nginx(fmt.Sprintf("if ($uri ~ %q) { return 503; }", badURLs))},
-	}
-}
 
 // limitedSite is https://shop.test, with proxies that lead only there. Its folder has ca.pem, proxies.txt and status.log.
 type limitedSite struct {
+	limiter
 	t            testing.TB
 	net          *mocknet.Network
+	jail         *jail
 	dir, address string
+	proxies      []string
+	serverPID    int
 }
 
 func startLimitedSite(t testing.TB, l limiter) *limitedSite {
-	s := &limitedSite{t: t, net: mocknet.Loopback(t), dir: t.TempDir(), address: fmt.Sprint("127.0.0.1:", testenv.ReservePort(t))}
+	s := &limitedSite{
+		limiter: l, t: t, net: mocknet.Loopback(t), jail: newJail(l.ban),
+		dir: t.TempDir(), address: fmt.Sprint("127.0.0.1:", testenv.ReservePort(t)),
+	}
 	s.certify()
 	l.start(s)
-	var list strings.Builder
-	for i := range l.proxies {
-		fmt.Fprintf(&list, "http://%s\n", s.startProxy(fmt.Sprintf("127.23.%d.1", i+1)).Address())
+	for i := range yieldProxies {
+		s.proxies = append(s.proxies, "http://"+s.startProxy(i+1).Address())
 	}
-	s.write("proxies.txt", list.String())
+	s.write("proxies.txt", strings.Join(s.proxies, "\n"))
 	return s
 }
+
+// stopServer frees the web server's memory before the test ends.
+func (s *limitedSite) stopServer() { testenv.Check(s.t, syscall.Kill(s.serverPID, syscall.SIGKILL)) }
 
 func (s *limitedSite) path(name string) string { return filepath.Join(s.dir, name) }
 
@@ -149,6 +117,9 @@ func (s *limitedSite) startBackend() net.Addr {
 	l := s.net.Listen(mocknet.AnyPort)
 	var pages atomic.Int64
 	s.net.Serve(l, func(w http.ResponseWriter, r *http.Request) {
+		if s.refuse(w, r) {
+			return
+		}
 		if pages.Add(1) == pagesBeforeBans {
 			if err := os.WriteFile(s.path("banned"), nil, 0o600); err != nil {
 				s.t.Error(err)
@@ -161,45 +132,76 @@ func (s *limitedSite) startBackend() net.Addr {
 	return l.Addr()
 }
 
-func (s *limitedSite) startNginx(limit string) {
-	s.write("nginx.conf", fmt.Sprintf(nginxConfig, s.startBackend(), s.address, limit))
-	start(s.t, s.address, "nginx", "-p", s.dir, "-e", "stderr", "-c", "nginx.conf")
+// refuse answers a request that is above the limit or from a banned address, and reports whether it was.
+func (s *limitedSite) refuse(w http.ResponseWriter, r *http.Request) bool {
+	address := r.Header.Get("X-Real-IP")
+	banned := s.jail.banned(address)
+	excess := !banned && (r.URL.Path == "/excess" || s.jail.exceedsQuota(address))
+	if excess {
+		s.jail.noteExcess(address)
+	}
+
+	switch {
+	case !banned && !excess:
+		return false
+	case !s.ban.firewall:
+		w.Header().Set("Cf-Mitigated", "challenge")
+		w.Header().Set("Content-Type", "text/html")
+		w.WriteHeader(http.StatusForbidden)
+	case banned:
+		w.Header().Set("X-Accel-Redirect", "/close")
+	default:
+		w.Header().Set("Content-Type", "text/html")
+		w.WriteHeader(http.StatusTooManyRequests)
+	}
+	return true
 }
 
-// startApache starts a single process, because mod_evasive counts in each process separately.
-func (s *limitedSite) startApache() {
-	var config strings.Builder
-	for module := range strings.FieldsSeq("mpm_event authz_core ssl proxy proxy_http evasive20") {
-		fmt.Fprintf(&config, "LoadModule %[1]s_module %[2]s/mod_%[1]s.so\n", module, apacheModules)
-	}
-	fmt.Fprintf(&config, apacheConfig, s.startBackend(), s.address, s.dir)
-	s.write("apache.conf", config.String())
-	start(s.t, s.address, "apache2", "-X", "-d", s.dir, "-f", "apache.conf")
+func (s *limitedSite) startNginx(limit string) {
+	s.write("nginx.conf", fmt.Sprintf(nginxConfig, s.startBackend(), s.address, limit))
+	s.serverPID = start(s.t, s.address, "nginx", "-p", s.dir, "-e", "stderr", "-c", "nginx.conf")
+}
+
+func (s *limitedSite) startHAProxy() {
+	s.write("haproxy.cfg", fmt.Sprintf(haproxyLimitConfig, s.startBackend(), s.address))
+	s.serverPID = start(s.t, s.address, "sh", "-c", `cd "$0" && exec haproxy -db -f haproxy.cfg >status.log`, s.dir)
 }
 
 func (s *limitedSite) startExpress(script string) {
 	_, port, _ := net.SplitHostPort(s.address)
-	start(s.t, s.address, "node", script, port, s.path("site.pem"), s.path("status.log"), fmt.Sprint(serverTime.Milliseconds()))
+	s.serverPID = start(s.t, s.address, "node", script, port, s.path("site.pem"), s.path("status.log"), fmt.Sprint(serverTime.Milliseconds()))
 }
 
 // startProxy starts a proxy that answers probes itself.
-func (s *limitedSite) startProxy(exit string) *mocknet.Proxy {
+func (s *limitedSite) startProxy(number int) *mocknet.Proxy {
+	exit := fmt.Sprintf("127.23.%d.1", number)
+	delay, failureRate := proxyDelay, 0.0
+	switch {
+	case s.poorProxies && number <= 4:
+		delay = 1500 * time.Millisecond
+	case s.poorProxies && number <= 7:
+		failureRate = 0.3
+	}
+
 	return s.net.StartProxy(mocknet.ProxyConfig{
 		Address:   exit + ":0",
 		Intercept: func(_ http.ResponseWriter, r *http.Request) bool { return r.Method != http.MethodConnect },
 		Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
-			pause.For(ctx, proxyDelay)
+			pause.For(ctx, delay)
+			if rand.Float64() < failureRate || s.ban.firewall && s.jail.banned(exit) {
+				return nil, syscall.ECONNREFUSED
+			}
 			c, err := s.net.From(exit)(ctx, network, s.address)
 			if err != nil {
 				return nil, err
 			}
-			return delayed(s.t.Context(), c), nil
+			return delayed(s.t.Context(), c, delay), nil
 		},
 	})
 }
 
-// delayed returns a connection that delivers each byte from c after proxyDelay, without limiting the throughput.
-func delayed(ctx context.Context, c net.Conn) net.Conn {
+// delayed returns a connection that delivers each byte from c after a delay, without limiting the throughput.
+func delayed(ctx context.Context, c net.Conn, delay time.Duration) net.Conn {
 	type chunk struct {
 		data []byte
 		due  time.Time
@@ -218,7 +220,7 @@ func delayed(ctx context.Context, c net.Conn) net.Conn {
 			if err != nil {
 				return
 			}
-			inFlight <- chunk{data[:n], time.Now().Add(proxyDelay)}
+			inFlight <- chunk{data[:n], time.Now().Add(delay)}
 		}
 	}()
 	go func() {
