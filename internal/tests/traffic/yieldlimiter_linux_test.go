@@ -46,7 +46,7 @@ const pagesBeforeBans = 200
 // limiters returns the sites of the benchmark, after it has checked that their programs are installed.
 func limiters(t testing.TB) []limiter {
 	const limited, unlimited = "Sites with a limit", "Sites without a limit"
-	const twoSeconds = 2020 * time.Millisecond
+	const slowPace = 2020 * time.Millisecond
 	testenv.Installed(t, "nginx", "nginx")
 	testenv.Installed(t, "haproxy", "haproxy")
 	testenv.Installed(t, "node", "nodejs")
@@ -55,15 +55,15 @@ func limiters(t testing.TB) []limiter {
 	badURLs := regexp.MustCompile(`[13579][789].$`)
 
 	return []limiter{
-		{name: "nginx", group: limited, delay: twoSeconds, start: nginx(everyTwoSeconds)},
+		{name: "nginx", group: limited, delay: slowPace, start: nginx(everyTwoSeconds)},
 		{name: "nginx-queue", group: limited, delay: 1020 * time.Millisecond, queues: true, start: nginx("limit_req zone=fast burst=5;")},
 		{name: "haproxy", group: limited, delay: 550 * time.Millisecond, start: (*limitedSite).startHAProxy},
-		{name: "express", group: limited, delay: twoSeconds, start: func(s *limitedSite) { s.startExpress(script) }},
+		{name: "express", group: limited, delay: slowPace, start: func(s *limitedSite) { s.startExpress(script) }},
 		{name: "concurrency", group: limited, delay: serverTime + 50*time.Millisecond, start: nginx("limit_conn address 1;")},
-		{name: "firewall", group: limited, delay: twoSeconds, ban: banRule{after: 5, length: 10 * time.Minute, firewall: true},
+		{name: "firewall", group: limited, delay: slowPace, ban: banRule{after: 5, length: 10 * time.Minute, firewall: true},
 			start: nginx(everyTwoSeconds + reportExcess)},
-		{name: "challenge", group: limited, delay: twoSeconds, ban: banRule{after: 1, length: 20 * time.Second, quota: 10}, start: nginx("")},
-		{name: "poor-proxies", group: limited, delay: twoSeconds, refusesAtAnyPace: true, poorProxies: true,
+		{name: "challenge", group: limited, delay: slowPace, ban: banRule{after: 1, length: 20 * time.Second, quota: 10}, start: nginx("")},
+		{name: "poor-proxies", group: limited, delay: slowPace, refusesAtAnyPace: true, poorProxies: true,
 			start: nginx(banTwo + everyTwoSeconds)},
 
 		{name: "bot-check", group: unlimited, refusesAtAnyPace: true, start: nginx(botCheck)},
