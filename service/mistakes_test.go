@@ -26,6 +26,7 @@ func TestMissedRuleWarnsWithoutLogger(t *testing.T) {
 		want          int
 	}{
 		{"www.shop.test", "shop.test shop.test", nil, 1},
+		{"shop.test", "www.shop.test", nil, 1},
 		{"*.www.shop.test", "shop.test", nil, 1},
 		{"https://Shop.test:443/cart", "shop.test", nil, 1},
 		{"bücher.test", "xn--bcher-kva.test", nil, 1},
