@@ -131,6 +131,20 @@ func TestYieldSiteIsValidated(t *testing.T) {
 	}
 }
 
+// Where nothing is refused, a missing page means that the crawler is broken.
+func TestYieldCrawlerIsValidated(t *testing.T) {
+	table := yieldTable{crawlers: []yieldCrawler{{name: tunedDelay}}, runs: map[yieldCell][]yieldCounts{
+		{plainSite, tunedDelay}: {{missing: 1}},
+		{"limit", tunedDelay}:   {{missing: 1, refusals: 1}},
+	}}
+	if table.validate(limiter{name: plainSite}) == nil {
+		t.Error("a missing page without a limit: got no error")
+	}
+	if err := table.validate(limiter{name: "limit"}); err != nil {
+		t.Errorf("a missing page at a limit: %v", err)
+	}
+}
+
 func withCommas(n int) string {
 	if n < 1000 {
 		return fmt.Sprint(n)
