@@ -199,7 +199,7 @@ func (c *commandRun) census(ctx context.Context) (startup.Census, error) {
 	case err != nil, c.runs == nil:
 	case !census.Reading:
 		c.restoring.Go(func() { _, _ = c.restore(ctx) }) // a slow census would delay the next one; resume gets the error
-	case census.Total > 0 && time.Since(c.started) > listPatience:
+	case census.Total > census.Loading && time.Since(c.started) > listPatience:
 		c.runs.Verdicts.Restore(nil)
 	}
 	return census, err

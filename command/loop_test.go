@@ -16,6 +16,7 @@ import (
 
 	"github.com/proxyfleet/fleet/internal/testbed/double"
 	"github.com/proxyfleet/fleet/internal/testbed/mocknet"
+	"github.com/proxyfleet/fleet/internal/testbed/poll"
 	"github.com/proxyfleet/fleet/internal/testbed/testenv"
 )
 
@@ -150,6 +151,36 @@ func TestLoopNeedsAStateToOutlastItsListURL(t *testing.T) {
 		t.Errorf("the error has no remedy:\n%s", l.stderr)
 	}
 	l.run(0, "--proxies-allow-internal", "--state", state)
+}
+
+// A late list that is still being added must not pass for one that hangs.
+func TestLoopKeepsTheVerdictsOfASlowList(t *testing.T) {
+	const proxies = 300 // so many that a census sees a part of them
+	l, network := newShellLoop(t, 1, 0), mocknet.Loopback(t)
+	vendor := network.Listen(mocknet.AnyPort)
+	network.Serve(vendor, func(w http.ResponseWriter, _ *http.Request) {
+		<-time.After(listPatience)
+		for i := range proxies {
+			fmt.Fprint(w, strings.Replace(l.entries, "user", fmt.Sprint("user", i), 1))
+		}
+	})
+	l.list = "http://" + vendor.Addr().String()
+
+	// On a busy machine, a run ends before it has probed all proxies.
+	poll.Until(t, "a verdict for each proxy", func() bool {
+		l.run(0, "--proxies-allow-internal")
+		cached, err := os.ReadFile(l.cacheFile("*.json"))
+		testenv.Check(t, err)
+		return strings.Count(string(cached), `"healthy":true`) == proxies
+	})
+
+	l.probes.Store(0)
+	for range 3 {
+		l.run(0, "--proxies-allow-internal")
+	}
+	if got := l.probes.Load(); got > 30 {
+		t.Errorf("three runs send %d probes, want at most 30", got)
+	}
 }
 
 func TestLoopStartsBesideAListThatHangs(t *testing.T) {

@@ -28,6 +28,8 @@ const (
 type Census struct {
 	// Total is the number of proxies, and Healthy the number of those that can be leased.
 	Total, Healthy int
+	// Loading is the number of proxies whose own list is still being added.
+	Loading int
 	// Reading reports whether a source will add proxies, and Pools whether a pool may.
 	Reading, Pools bool
 
@@ -94,10 +96,13 @@ func (c *Census) AddSource(name string, s listsource.Status) {
 	switch {
 	case s.Problem != "":
 		c.sources = append(c.sources, fmt.Sprintf("the list %s: %s", name, s.Problem))
-	case s.LastSuccess.IsZero():
+	case isReading(s):
 		c.Reading = true
 	}
 }
+
+// isReading reports whether a source has yet to add all proxies of its first list.
+func isReading(s listsource.Status) bool { return s.Problem == "" && s.LastSuccess.IsZero() }
 
 // addPool counts a pool, which looks for existing instances before it adds members.
 func (c *Census) addPool(p *pool.Pool) {

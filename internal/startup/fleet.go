@@ -35,11 +35,16 @@ func (f Fleet) Census(ctx context.Context) (Census, error) {
 		census.addPool(p)
 	}
 	statuses := f.Statuses() // before the records, so that those of a list that was read are there
+	reading := map[proxy.Key]bool{}
 	for _, k := range f.Sources {
 		census.AddSource(k.Name, statuses[k])
+		reading[k] = isReading(statuses[k])
 	}
 	all, err := proxy.View(ctx, f.Records)
 	for _, p := range all.All() {
+		if reading[sourceOf(p)] {
+			census.Loading++
+		}
 		if reason, closed := available.Closed[p.Key.String()]; closed {
 			census.add(p, "byte_limit: "+reason, true)
 		} else {
@@ -47,4 +52,9 @@ func (f Fleet) Census(ctx context.Context) (Census, error) {
 		}
 	}
 	return census, err
+}
+
+// sourceOf returns the key of the source that has listed a proxy. Other proxies yield no name.
+func sourceOf(p *proxy.Proxy) proxy.Key {
+	return proxy.Key{Namespace: p.Namespace, Name: p.Spec.Attributes["source"]}
 }
